@@ -1,7 +1,7 @@
 import { isLeaseId } from "../../../client/arguments/given-lifetime.ts";
 import { compare, type KVClient, operations, type ScannedRecord } from "../../../client/kv-client.ts";
 import { LockQueue } from "../../../client/lock/lock-queue.ts";
-import { type Bytes, compareBytes, fromUtf8, toHex } from "../../../lib/bytes.ts";
+import { type Bytes, compareBytes, equalBytes, fromUtf8, toHex } from "../../../lib/bytes.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { jsonField, recordJson } from "../../json/records.ts";
@@ -79,12 +79,14 @@ const slash = 0x2f;
 
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord[]>(call);
+  let isIncomplete = false;
   for await (const name of lockNames(call.client)) {
     const queue = await readQueue(call.client, name);
-    if (queue === undefined) page.more = true;
+    if (queue === undefined) isIncomplete = true;
     else if (queue.length > 0) page.add(queue, sizeOf(queue));
     if (page.more) break;
   }
+  page.more ||= isIncomplete;
   return page.response(() => ({
     locks: page.rows
       .sort(([a], [b]) => compareBytes(nameOf(a!.key), nameOf(b!.key)))
@@ -114,20 +116,42 @@ async function* lockNames({ leases }: KVClient): AsyncGenerator<Bytes, undefined
   }
 }
 
-/**
- * Returns the records of a lock's holder and waiters, oldest first. Returns undefined if the keys and values under the
- * lock's prefix exceed `httpListBytesMax` bytes.
- */
+/** Returns the records of a lock's holder and waiters, oldest first. Returns undefined if they are too large to list. */
 async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[] | undefined> {
   const lock = new LockQueue(client, name);
+  // The prefix may also hold any amount of other data. Only a scan finds a key of the queue that has lost its lease.
+  const queue =
+    (await queueAmong(client.scan({ prefix: lock.prefix }), lock)) ??
+    (await queueAmong(leasedRecords(client, lock), lock));
+  return queue?.sort((a, b) => a.created - b.created);
+}
+
+/** Returns undefined if more records follow after `httpListBytesMax` bytes. */
+async function queueAmong(
+  records: AsyncIterable<ScannedRecord>,
+  lock: LockQueue,
+): Promise<ScannedRecord[] | undefined> {
   const queue: ScannedRecord[] = [];
   let bytes = 0;
-  for await (const record of client.scan({ prefix: lock.prefix })) {
-    bytes += sizeOf([record]);
+  for await (const record of records) {
     if (bytes > httpListBytesMax) return undefined;
+    bytes += sizeOf([record]);
     if (lock.has(record.key, record)) queue.push(record);
   }
-  return queue.sort((a, b) => a.created - b.created);
+  return queue;
+}
+
+/** Yields the records directly below the lock's prefix that have a lease, and whose names can be lease ids. */
+async function* leasedRecords(
+  client: KVClient,
+  { name }: LockQueue,
+): AsyncGenerator<ScannedRecord, undefined> {
+  for await (const key of client.leases.keys()) {
+    if (!equalBytes(nameOf(key), name) || !/^\/[0-9a-f]{1,16}$/i.test(fromUtf8(key.subarray(name.length))))
+      continue;
+    const [record] = await client.getMany([key]);
+    if (record !== undefined) yield record;
+  }
 }
 
 function sizeOf(records: readonly ScannedRecord[]): number {

@@ -122,3 +122,21 @@ test("a wrong request for a lock says what is wanted", async () => {
     expect([status, json.error.message]).toEqual([400, expect.stringContaining(text!)]);
   }
 });
+
+test("neither the data below a lock's name nor the values of its queue hide a lock from the list", async () => {
+  const { world, client, lease } = await start();
+  const large = "v".repeat(1024 * 1024);
+  for (const key of ["job/-data", "job/data"]) await world.wait(client.put(key, large));
+  const [holder, waiter] = [await lease(), await lease()];
+  for (const key of [`job/${holder}`, `job/inner/${holder}`, `other/${holder}`])
+    await world.wait(client.put(key, "", { lease: holder }));
+  await world.wait(client.put(`job/${waiter}`, "", { lease: waiter }));
+  const locks = [
+    { name: "job", holder: { lease: holder }, waiters: [{ lease: waiter }] },
+    { name: "job/inner", waiters: [] },
+    { name: "other", waiters: [] },
+  ];
+  expect((await world.ask("GET /v1/locks")).json).toMatchObject({ locks, more: false });
+  for (const id of [holder, waiter]) await world.wait(client.put(`huge/${id}`, large, { lease: id }));
+  expect((await world.ask("GET /v1/locks")).json).toMatchObject({ locks, more: true });
+});
