@@ -155,12 +155,17 @@ async function deletePrefix(call: ApiCall): Promise<HttpResponse> {
   // An empty prefix is mostly an unset variable of a script.
   if (prefix.length === 0 && all !== true)
     throw badRequest("prefix is empty or missing; give one, or add all=1 to delete all keys");
-  if (!hasIdempotencyKey(call)) return jsonResponse({ deleted: await call.client.deleteRange({ prefix }) });
+  if (!hasIdempotencyKey(call)) {
+    const revisions: number[] = [];
+    const onRevision = (revision: number) => revisions.push(revision);
+    return jsonResponse({ deleted: await call.client.deleteRange({ prefix }, { onRevision }), revisions });
+  }
   const deletion = { type: "delete-range", range: rangeOfPrefix(prefix), returnsPrevious: false } as const;
-  const { results } = await run(call, transactionOf([], [deletion])).catch((error: unknown) => {
+  const { results, revision } = await run(call, transactionOf([], [deletion])).catch((error: unknown) => {
     throw hasCode(error, "ErrTooMuch") ? notHonoured("a deletion that needs several transactions") : error;
   });
-  return jsonResponse({ deleted: results[0]!.count });
+  const deleted = results[0]!.count;
+  return jsonResponse({ deleted, revisions: deleted === 0 ? [] : [revision] });
 }
 
 async function transaction(call: ApiCall): Promise<HttpResponse> {

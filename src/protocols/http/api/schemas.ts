@@ -57,7 +57,7 @@ export const schemas = {
     { revision: whole, records, more: truth },
     { folders: keys, next: text, nextQuery: text, count: whole },
   ),
-  Deleted: open({ deleted: whole }),
+  Deleted: open({ deleted: whole, revisions: listOf(whole) }),
   Rollback: open({ dryRun: truth, to: whole, revision: whole, ...effects }),
   Undo: open({ dryRun: truth, undone: listOf(whole), revision: whole, ...effects }),
   Changes: open({

@@ -52,9 +52,10 @@ test("a range is counted, also in the past, and a prefix is deleted", async () =
     const { status, json } = await world.ask(`DELETE /v1/kv${query}`);
     expect([status, json.error.message]).toEqual([400, expect.stringContaining("all=1")]);
   }
-  expect(await json("DELETE /v1/kv?prefix=a/")).toEqual({ deleted: 3 });
-  expect(await json("DELETE /v1/kv?prefix=a/")).toEqual({ deleted: 0 });
-  expect(await json("DELETE /v1/kv?prefix=&all=1")).toEqual({ deleted: 1 });
+  const deletion = await json("DELETE /v1/kv?prefix=a/");
+  expect(deletion).toEqual({ deleted: 3, revisions: [(await json("GET /v1/kv")).revision] });
+  expect(await json("DELETE /v1/kv?prefix=a/")).toEqual({ deleted: 0, revisions: [] });
+  expect(await json("DELETE /v1/kv?prefix=&all=1")).toEqual({ deleted: 1, revisions: [expect.any(Number)] });
   expect((await json("GET /v1/kv?count=1")).count).toBe(0);
   expect((await json(`GET /v1/kv?count=1&revision=${revision}`)).count).toBe(4);
 });
