@@ -7,22 +7,30 @@ export class ApiError extends Error {
   readonly status: number;
   /** The error code of kvraft's JSON API. The answer of a proxy has none. */
   readonly code: string | undefined;
+  /** What kvraft says has become of the request. */
+  readonly outcome: string | undefined;
 
-  constructor(status: number, message: string, code?: string) {
+  constructor(status: number, message: string, code?: string, outcome?: string) {
     super(message);
     this.status = status;
     this.code = code;
+    this.outcome = outcome;
   }
 }
 
+/** Whether kvraft has answered with this status. The same status of a proxy says nothing about the data. */
 export const hasStatus = (error: unknown, status: number) =>
-  error instanceof ApiError && error.status === status;
+  error instanceof ApiError && error.code !== undefined && error.status === status;
 
 export const isDenial = (error: unknown) => error instanceof ApiError && error.code === "ErrPermission";
 
+/** Whether the same request may succeed when the cluster or the way to it works again. */
+export const isOutage = (error: unknown): boolean =>
+  error instanceof ApiError && (error.code === undefined || error.status >= 500);
+
 export type Query = Record<string, string | number | undefined>;
 
-interface Options extends Pick<RequestInit, "body" | "signal"> {
+export interface RequestOptions extends Pick<RequestInit, "body" | "signal"> {
   readonly query?: Query;
   readonly headers?: Record<string, string>;
 }
@@ -34,12 +42,25 @@ const ownTypes = /^(application\/(json|octet-stream|vnd\.sqlite3)|text\/event-st
 const notFromKvraft = "The answer is not from kvraft. A proxy may be in the way.";
 const tokenItem = "kvraft-token";
 
-export const hasToken = () => tabItems.getItem(tokenItem) !== null;
+export const tokenOfTab = (): string | null => tabItems.getItem(tokenItem);
+export const hasToken = (): boolean => tokenOfTab() !== null;
 
-/** Keeps the token until the tab closes, or forgets it. Fires the event `login` on the window. */
-export function setToken(token: string | undefined): void {
-  if (token === undefined) tabItems.removeItem(tokenItem);
-  else tabItems.setItem(tokenItem, token);
+let endOfLogin: string | undefined;
+
+/** Returns why the last login has ended, unless the user has logged out. */
+export const whyLoginEnded = (): string | undefined => endOfLogin;
+
+/** Keeps the token until the tab closes. Fires the event `login` on the window. */
+export function beginLogin(token: string): void {
+  tabItems.setItem(tokenItem, token);
+  endOfLogin = undefined;
+  dispatchEvent(new Event("login"));
+}
+
+/** Forgets the token. Fires the event `login` on the window. */
+export function endLogin(reason?: string): void {
+  tabItems.removeItem(tokenItem);
+  endOfLogin = reason;
   dispatchEvent(new Event("login"));
 }
 
@@ -58,9 +79,9 @@ export function queryText(query: Query): string {
 /** Keys always travel as hexadecimal digits, because a browser would rewrite a path such as `a/../b`. */
 export const hexKey = (key: string) => hexOf(unescaped(key));
 
-/** Sends a request to a path below /v1. Throws an ApiError unless the server answers with success. */
-export async function request(method: string, path: string, options: Options = {}): Promise<Response> {
-  const token = tabItems.getItem(tokenItem);
+/** Sends a request to a path below /v1, once. Throws an ApiError unless the server answers with success. */
+export async function request(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
+  const token = tokenOfTab();
   const response = await fetch(`v1/${path}${queryText(options.query ?? {})}`, {
     method,
     signal: AbortSignal.timeout(answerMsMax),
@@ -72,19 +93,16 @@ export async function request(method: string, path: string, options: Options = {
       ...options.headers,
     },
   }).catch(() => {
-    const outcome = method === "GET" ? "" : " The change may have been made or not.";
-    throw new ApiError(0, `The server does not answer.${outcome}`);
+    throw new ApiError(0, "The server does not answer.");
   });
   if (response.ok && ownTypes.test(response.headers.get("Content-Type") ?? "")) return response;
   if (response.ok) throw new ApiError(0, notFromKvraft);
-  if (response.status === 401 && token !== null && token === tabItems.getItem(tokenItem)) setToken(undefined);
-  const answer = await response.json().catch(() => undefined);
-  if (answer?.error?.code === "ErrPermission") noteDenial();
-  throw new ApiError(
-    response.status,
-    answer?.error?.message ?? `The server answered with status ${response.status}.`,
-    answer?.error?.code,
-  );
+  const { code, message, outcome } = (await response.json().catch(() => undefined))?.error ?? {};
+  if (typeof code !== "string")
+    throw new ApiError(response.status, `A proxy answered with status ${response.status}.`);
+  if (response.status === 401 && token !== null && token === tokenOfTab()) endLogin(message);
+  if (code === "ErrPermission") noteDenial();
+  throw new ApiError(response.status, message, code, outcome);
 }
 
 /** Replaces the browser's own words for a body that cannot be read. */
@@ -96,9 +114,7 @@ export async function read<Answer>(path: string, query: Query = {}): Promise<Ans
   return (await request("GET", path, { query })).json().catch(unreadable);
 }
 
-export function sendJson(method: string, path: string, body: object): Promise<Response> {
-  return request(method, path, {
-    body: JSON.stringify(body),
-    headers: { "Content-Type": "application/json" },
-  });
-}
+export const jsonBody = (body: object): RequestOptions => ({
+  body: JSON.stringify(body),
+  headers: { "Content-Type": "application/json" },
+});

@@ -17,11 +17,16 @@ export function textOf(bytes: Bytes): string | undefined {
   }
 }
 
-/** Returns the text of a value that a text field leaves unchanged. A text field would drop a carriage return. */
+/** Returns the text of a value that has no control characters except tabs and line ends. */
 export function plainTextOf(bytes: Bytes): string | undefined {
   const text = textOf(bytes);
-  return text === undefined || /[^\P{Cc}\n\t]/u.test(text) ? undefined : text;
+  return text === undefined || /[^\P{Cc}\n\r\t]|\r(?!\n)/u.test(text) ? undefined : text;
 }
+
+export const byteOrderMark = "\ufeff";
+
+export const withoutByteOrderMark = (text: string): string =>
+  text.startsWith(byteOrderMark) ? text.slice(1) : text;
 
 export function hexOf(bytes: Iterable<number>, separator = ""): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(separator);
@@ -89,8 +94,9 @@ export function previewOf(record: object): string {
   const title = kubernetesTitleOf(value.includes('"Secret"') ? utf8(value) : bytes);
   if (title !== undefined) return title;
   let end = previewBytesMax;
-  // Do not cut a character of UTF-8 in two.
+  // Do not cut a character of UTF-8 in two, or a CRLF.
   while (end > previewBytesMax - 3 && (bytes[end] ?? 0) >> 6 === 2) end--;
+  if (bytes[end] === 0x0a) end--;
   const start = bytes.slice(0, end);
   return (plainTextOf(start)?.replace(/\s+/g, " ") ?? escaped(start)) + (bytes.length > end ? "…" : "");
 }
@@ -118,24 +124,27 @@ const depthMax = 20;
 
 /**
  * Indents JSON, or returns undefined for any other text. Only white space changes: JSON.stringify would round large
- * numbers and drop repeated fields.
+ * numbers and drop repeated fields. A byte order mark and the kind of the line ends stay.
  */
 export function indentedJson(text: string): string | undefined {
+  const json = withoutByteOrderMark(text);
   try {
-    JSON.parse(text);
+    JSON.parse(json);
   } catch {
     return undefined;
   }
+  const lineEnd = json.includes("\r\n") ? "\r\n" : "\n";
   let depth = 0;
   const newLine = (step: number) => {
     depth += step;
-    return `\n${"  ".repeat(Math.min(depth, depthMax))}`;
+    return `${lineEnd}${"  ".repeat(Math.min(depth, depthMax))}`;
   };
-  return text.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
+  const indented = json.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
     if (token === "{" || token === "[") return token + newLine(1);
     if (token === "}" || token === "]") return newLine(-1) + token;
     if (token === ",") return token + newLine(0);
     if (token === ":") return ": ";
     return token[0] === '"' ? token : token.replace(/\s/g, "");
   });
+  return json === text ? indented : byteOrderMark + indented;
 }

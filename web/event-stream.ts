@@ -1,6 +1,6 @@
 /** Reads the server-sent events of a watch. The browser's EventSource cannot send the header with the token. */
 import { queryOf, type Scope } from "./access/scope.ts";
-import { ApiError, noteDenial, request } from "./api.ts";
+import { ApiError, isOutage, noteDenial, request } from "./api.ts";
 
 export interface KeyEvent {
   readonly type: "put" | "delete" | "expired";
@@ -15,6 +15,8 @@ export interface Position {
 interface Listener {
   events(events: KeyEvent[]): void;
   connected(isConnected: boolean): void;
+  /** Says why the watch cannot connect, or with undefined that it can again. It keeps trying. */
+  delayed(cause: Error | undefined): void;
 }
 
 const reconnectMs = 1_000;
@@ -23,7 +25,7 @@ const silenceMsMax = 35_000;
 
 /**
  * Reports the changes of a scope until `signal` aborts. When a stream ends, a new one continues it.
- * Rejects when the server refuses a new stream, for example because the history no longer has the next change.
+ * Rejects when kvraft itself refuses a new stream, for example because the history no longer has the next change.
  */
 export async function watchScope(
   scope: Scope,
@@ -48,9 +50,12 @@ export async function watchScope(
         signal: AbortSignal.any([signal, silence.signal]),
       });
       listener.connected(true);
+      listener.delayed(undefined);
       await readEvents(response, position, listener, heard);
     } catch (error) {
-      if (error instanceof ApiError && error.status >= 400 && error.status < 500) throw error;
+      if (signal.aborted) return;
+      if (isOutage(error)) listener.delayed(error as Error);
+      else if (error instanceof ApiError) throw error;
     } finally {
       clearTimeout(timer);
     }

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { allKeys, scopeOfKey } from "./access/scope.ts";
 import { useRights } from "./access/use-rights.ts";
-import { read, request } from "./api.ts";
+import { read } from "./api.ts";
 import { holderOf, keyIn } from "./byte-text.ts";
 import type { Status } from "./cluster/health.ts";
 import { Button, ChangeButton, Dialog } from "./parts/controls.tsx";
@@ -9,10 +9,12 @@ import { HideValuesSwitch, ListedValue } from "./parts/hidden-values.tsx";
 import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { useLoad } from "./parts/use-load.ts";
 import { count, duration, keysText } from "./quantities.ts";
+import { write } from "./write.ts";
 
 /** The key of a program that holds a lock or waits for it. */
 interface Contender {
-  readonly lease: string;
+  /** Absent if somebody has written the key without its lease. */
+  readonly lease?: string;
   readonly created: number;
 }
 
@@ -62,8 +64,8 @@ function LocksAndLeases({ status }: { status: Status | undefined }) {
     [],
     everyMs,
   );
-  const heldBy = (id: string) =>
-    locks.data?.locks.filter(({ holder }) => holder.lease === id).map((lock) => keyIn(lock, "name"));
+  const heldBy = (id: string): Lock[] => locks.data?.locks.filter(({ holder }) => holder.lease === id) ?? [];
+  const rights = useRights();
   return (
     <>
       <Card title="Locks" actions={locks.data?.more && <small>There may be more locks than these.</small>}>
@@ -71,13 +73,17 @@ function LocksAndLeases({ status }: { status: Status | undefined }) {
         <Table
           rows={locks.data?.locks}
           idOf={(lock) => keyIn(lock, "name")}
-          empty="Nobody holds a lock. Try: kvraft lock locks/backup -- sleep 60"
+          empty={
+            locks.data?.more
+              ? "The locks are too large to list."
+              : "Nobody holds a lock. Try: kvraft lock locks/backup -- sleep 60"
+          }
           columns={{
             Lock: (lock) => <b class="code">{keyIn(lock, "name")}</b>,
             Holder: ({ holder }) => (
               <>
                 <ListedValue>{holderOf(holder)}</ListedValue>
-                <small>lease {holder.lease}</small>
+                <small>{holder.lease ? `lease ${holder.lease}` : "no lease"}</small>
               </>
             ),
             Fence: ({ holder }) => holder.created,
@@ -96,6 +102,17 @@ function LocksAndLeases({ status }: { status: Status | undefined }) {
                 )}
               </>
             ),
+            Actions: ({ holder, ...lock }) =>
+              holder.lease !== undefined &&
+              rights.mayEdit(scopeOfKey(keyIn(holder))) && (
+                // A new holder closes the dialog, so that nobody revokes a lease that it has not named.
+                <Revocation
+                  key={holder.lease}
+                  title={`Revoke the lock ${keyIn(lock, "name")}`}
+                  id={holder.lease}
+                  locks={heldBy(holder.lease)}
+                />
+              ),
           }}
         />
       </Card>
@@ -125,8 +142,14 @@ function LocksAndLeases({ status }: { status: Status | undefined }) {
                 </small>
               </>
             ),
-            Holds: ({ id }) => <code>{heldBy(id)?.join(", ") || "–"}</code>,
-            Actions: (lease) => <LeaseActions {...lease} />,
+            Holds: ({ id }) => (
+              <code>
+                {heldBy(id)
+                  .map((lock) => keyIn(lock, "name"))
+                  .join(", ") || "–"}
+              </code>
+            ),
+            Actions: (lease) => <LeaseActions lease={lease} locks={heldBy(lease.id)} />,
           }}
         />
       </Card>
@@ -156,7 +179,7 @@ function FirstKeys(lease: Lease) {
   );
 }
 
-function LeaseActions(lease: Lease) {
+function LeaseActions({ lease, locks }: { lease: Lease; locks: readonly Lock[] }) {
   const { id, keyCount } = lease;
   const rights = useRights();
   const mayEditAll = rights.mayEdit(allKeys);
@@ -177,20 +200,31 @@ function LeaseActions(lease: Lease) {
           </div>
         </Dialog>
       )}
-      {mayRevoke && (
-        <ChangeButton
-          class="quiet danger"
-          label="Revoke"
-          title={`Revoke lease ${id}`}
-          submit={() => request("DELETE", `leases/${id}`)}
-        >
-          <p>
-            This deletes the keys of the lease and frees its locks, although their holder may still be
-            working. You cannot undo it.
-          </p>
-        </ChangeButton>
-      )}
+      {mayRevoke && <Revocation title={`Revoke lease ${id}`} id={id} locks={locks} />}
     </>
+  );
+}
+
+/** `locks` are those that the lease holds. Their holders appear also while values are hidden. */
+function Revocation({ title, id, locks }: { title: string; id: string; locks: readonly Lock[] }) {
+  return (
+    <ChangeButton
+      class="quiet danger"
+      label="Revoke"
+      title={title}
+      submit={() => write("DELETE", `leases/${id}`)}
+    >
+      {locks.map((lock) => (
+        <p key={keyIn(lock, "name")}>
+          The lock <b class="code">{keyIn(lock, "name")}</b> is held by{" "}
+          <b>{holderOf(lock.holder) || "an unnamed program"}</b>.
+        </p>
+      ))}
+      <p>
+        This revokes the lease <code>{id}</code>. It deletes all keys of the lease and frees its locks,
+        although their holder may still be working. You cannot undo it.
+      </p>
+    </ChangeButton>
   );
 }
 

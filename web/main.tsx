@@ -4,24 +4,27 @@ import { type Permission, Rights } from "./access/rights.ts";
 import { allKeys, scopeInAddress } from "./access/scope.ts";
 import { UserRights } from "./access/use-rights.ts";
 import { ActivityPage } from "./activity/activity-page.tsx";
-import { hasToken, read, sendJson, setToken, unreadable } from "./api.ts";
+import { beginLogin, endLogin, hasToken, jsonBody, read, request, unreadable, whyLoginEnded } from "./api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { healthOf } from "./cluster/health.ts";
 import { refusalOf } from "./cluster/role.tsx";
 import { useCluster } from "./cluster/use-cluster.ts";
-import { keepEdit, keptEdit } from "./keys/kept-edit.ts";
+import { guardEdit, keepEdit, keptEdit } from "./keys/kept-edit.ts";
+import { KeyEditor } from "./keys/key-editor.tsx";
 import { KeysPage } from "./keys/keys-page.tsx";
 import { LocksPage } from "./locks-page.tsx";
 import { Button, Field, Form, MayWrite, type Submit } from "./parts/controls.tsx";
 import { showWhenReady } from "./parts/first-paint.ts";
 import { ValueHiding } from "./parts/hidden-values.tsx";
+import { LateFailures } from "./parts/late-failures.tsx";
 import { Badge, type Parent, Problem } from "./parts/layout.tsx";
+import { ignoreRepeatedInput } from "./parts/repeated-input.ts";
 import { linkTo, useRoute, useWindowEvent } from "./parts/route.ts";
 import { reloadAll, useLoad } from "./parts/use-load.ts";
 import { runShortcut, ShortcutHelp } from "./shortcuts.tsx";
 import { applyTheme, switchTheme } from "./theme.ts";
 import { UsersPage } from "./users-page.tsx";
-import { WatchPage } from "./watch-page.tsx";
+import { type LastWatch, WatchPage } from "./watch-page.tsx";
 
 interface Access {
   readonly usersOn: boolean;
@@ -44,8 +47,8 @@ async function loadAccess(): Promise<Access> {
   if (given?.usersOn === false) return given;
   const hadToken = hasToken();
   const answer = await read<Access>("auth");
-  // Each further request with an expired token would be a line in the audit log.
-  if (hadToken && answer.usersOn && answer.user === undefined) setToken(undefined);
+  // Only a refusal says why the token is not valid. It also ends the login.
+  if (hadToken && hasToken() && needsLogin(answer)) await read("figures").catch(() => {});
   return answer;
 }
 
@@ -119,7 +122,7 @@ function Admitted(access: Access) {
 function logOut(): void {
   keepEdit(undefined);
   history.replaceState(null, "", addressWithoutKeys());
-  setToken(undefined);
+  endLogin();
 }
 
 function Header({ children }: Parent) {
@@ -151,13 +154,22 @@ function Login() {
     if (!keptEdit()) document.querySelector("input")?.focus();
   }, []);
   const logIn: Submit = async (field) => {
-    const response = await sendJson("POST", "login", { user: field("user"), password: field("password") });
-    setToken((await response.json().catch(unreadable)).token);
+    const response = await request(
+      "POST",
+      "login",
+      jsonBody({ user: field("user"), password: field("password") }),
+    );
+    beginLogin((await response.json().catch(unreadable)).token);
   };
   return (
     <div class="card login">
       <h1>Log in</h1>
       <Form verb="Log in" submit={logIn}>
+        {whyLoginEnded() && (
+          <p class="note plain" role="status">
+            {whyLoginEnded()}.
+          </p>
+        )}
         {keptEdit() && (
           <p class="note warn" role="status" data-suspends-shortcuts>
             Your login has ended. Log in as the same user to continue your edit. A reload of this page
@@ -178,6 +190,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
   const { page, query } = useRoute();
   const shown = titles.find((title) => title.toLowerCase() === page) ?? "Cluster";
   const cluster = useCluster(shown === "Cluster");
+  const lastWatch: LastWatch = useRef();
   const health = healthOf(cluster.data?.status, cluster.error);
   const refusal = refusalOf(cluster.data?.status);
   useEffect(() => {
@@ -214,6 +227,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
           ))}
       </Header>
       <main>
+        <LateFailures />
         {refusal && <p class="note plain">{refusal}</p>}
         {!writesAllowed && !refusal && (
           <p class="note plain">
@@ -222,18 +236,23 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         )}
         {shown === "Cluster" && <ClusterPage {...cluster} usersOn={usersOn} />}
         {shown === "Keys" && <KeysPage query={query} />}
-        {shown === "Watch" && <WatchPage asked={scopeInAddress(query, "prefix") ?? allKeys} />}
+        {shown === "Watch" && (
+          <WatchPage asked={scopeInAddress(query, "prefix") ?? allKeys} last={lastWatch} />
+        )}
         {shown === "Locks" && <LocksPage status={cluster.data?.status} />}
         {shown === "Users" && <UsersPage usersOn={usersOn} user={user} />}
         {shown === "Activity" && (
           <ActivityPage prefix={query.get("prefix") ?? ""} status={cluster.data?.status} />
         )}
+        <KeyEditor />
       </main>
     </MayWrite.Provider>
   );
 }
 
 applyTheme();
+guardEdit();
+ignoreRepeatedInput();
 addEventListener("keydown", runShortcut);
 const content = document.createElement("div");
 showWhenReady(root, content);

@@ -1,12 +1,14 @@
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef } from "preact/hooks";
+import { GrantForm } from "./access/grant-form.tsx";
+import { describePermission } from "./access/grant-warnings.ts";
 import { OwnPermissions } from "./access/own-permissions.tsx";
 import type { Permission } from "./access/rights.ts";
 import { useRights } from "./access/use-rights.ts";
-import { read, request, sendJson, setToken } from "./api.ts";
-import { bytesIn, keyIn, unescaped } from "./byte-text.ts";
-import { ChangeButton, Choice, Field, Select, type Submit } from "./parts/controls.tsx";
+import { endLogin, jsonBody, request, unreadable } from "./api.ts";
+import { ChangeButton, DialogButton, Field, Select, type Submit } from "./parts/controls.tsx";
 import { Card, PageHead, Problem, Table } from "./parts/layout.tsx";
-import { useLoad } from "./parts/use-load.ts";
+import { type Loaded, useLoad } from "./parts/use-load.ts";
+import { write, writeOnce } from "./write.ts";
 
 interface User {
   readonly name: string;
@@ -20,6 +22,11 @@ interface Role {
 
 /** The built-in role, which may do everything. */
 const admin = "admin";
+
+const everyMs = 2_000;
+
+const post = (path: string, body: object) => write("POST", path, jsonBody(body));
+const sendPassword = (method: string, path: string, body: object) => writeOnce(method, path, jsonBody(body));
 
 const pathOf = (...parts: string[]) => parts.map(encodeURIComponent).join("/");
 
@@ -44,9 +51,21 @@ export function UsersPage({ usersOn, user }: { usersOn: boolean; user: string | 
   );
 }
 
+/** Follows a list. While the answer stays the same, so does the object, and Preact draws nothing. */
+function useList<Answer>(path: string): Loaded<Answer> {
+  const last = useRef<{ text: string; answer: Answer }>();
+  const load = async (): Promise<Answer> => {
+    const response = await request("GET", path);
+    const text = await response.clone().text().catch(unreadable);
+    if (last.current?.text !== text) last.current = { text, answer: await response.json().catch(unreadable) };
+    return last.current.answer;
+  };
+  return useLoad(load, [], everyMs);
+}
+
 function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
-  const users = useLoad(() => read<{ users: User[] }>("users"), []);
-  const roles = useLoad(() => read<{ roles: Role[] }>("roles"), []);
+  const users = useList<{ users: User[] }>("users");
+  const roles = useList<{ roles: Role[] }>("roles");
   const roleNames = roles.data?.roles.map(({ name }) => name).filter((name) => name !== admin) ?? [];
   return (
     <>
@@ -70,7 +89,7 @@ function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
                   key={role}
                   text={role}
                   owner={name}
-                  revoke={() => request("DELETE", pathOf("users", name, "roles", role))}
+                  revoke={() => write("DELETE", pathOf("users", name, "roles", role))}
                 />
               )),
             Actions: (user) => (
@@ -95,13 +114,13 @@ function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
                 ? "everything"
                 : permissions.map((permission) => (
                     <Grant
-                      key={describe(permission)}
-                      text={describe(permission)}
+                      key={describePermission(permission)}
+                      text={describePermission(permission)}
                       owner={name}
-                      revoke={() => sendJson("POST", pathOf("roles", name, "revoke"), permission)}
+                      revoke={() => post(pathOf("roles", name, "revoke"), permission)}
                     />
                   )),
-            Actions: ({ name }) => name !== admin && <RoleActions name={name} />,
+            Actions: (role) => role.name !== admin && <RoleActions {...role} />,
           }}
         />
       </Card>
@@ -118,7 +137,7 @@ function NewUser() {
       title="New user"
       verb="Add"
       submit={async (field) =>
-        sendJson("POST", "users", { name: field("name"), password: passwordIn(field) })
+        sendPassword("POST", "users", { name: field("name"), password: passwordIn(field) })
       }
     >
       <Field label="Name" name="name" required />
@@ -129,8 +148,8 @@ function NewUser() {
 
 function OwnPassword() {
   const submit: Submit = async (field) => {
-    await sendJson("PUT", "auth/password", { present: field("present"), password: passwordIn(field) });
-    setToken(undefined);
+    await sendPassword("PUT", "auth/password", { present: field("present"), password: passwordIn(field) });
+    endLogin("You have changed your password; log in with the new one");
   };
   return (
     <ChangeButton
@@ -159,20 +178,11 @@ function NewRole() {
       label="New role"
       title="New role"
       verb="Add"
-      submit={(field) => sendJson("POST", "roles", { name: field("name") })}
+      submit={(field) => post("roles", { name: field("name") })}
     >
       <Field label="Name" name="name" required />
     </ChangeButton>
   );
-}
-
-function describe(permission: Permission): string {
-  const { access } = permission;
-  if (bytesIn(permission, "prefix")?.length === 0) return `${access} all keys`;
-  const quoted = (field: string) => `"${keyIn(permission, field)}"`;
-  for (const field of ["key", "prefix"])
-    if (bytesIn(permission, field)) return `${access} ${field} ${quoted(field)}`;
-  return `${access} from ${quoted("start")}${keyIn(permission, "end") && ` to ${quoted("end")}`}`;
 }
 
 function Grant({ text, owner, revoke }: { text: string; owner: string; revoke: Submit }) {
@@ -212,7 +222,7 @@ function Deletion({ kind, name }: { kind: "user" | "role"; name: string }) {
       class="quiet danger"
       label="Delete"
       title={`Delete ${kind} ${name}`}
-      submit={() => request("DELETE", pathOf(`${kind}s`, name))}
+      submit={() => write("DELETE", pathOf(`${kind}s`, name))}
     >
       <p>You cannot undo this.</p>
     </ChangeButton>
@@ -226,7 +236,7 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
         class="quiet"
         label="Grant"
         title={`Grant a role to ${name}`}
-        submit={(field) => request("PUT", pathOf("users", name, "roles", field("role")))}
+        submit={(field) => write("PUT", pathOf("users", name, "roles", field("role")))}
       >
         <Select label="Role" name="role" options={otherRoles} />
       </ChangeButton>
@@ -236,7 +246,7 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
         verb="Change"
         title={`Password of ${name}`}
         submit={async (field) =>
-          sendJson("PUT", pathOf("users", name, "password"), { password: passwordIn(field) })
+          sendPassword("PUT", pathOf("users", name, "password"), { password: passwordIn(field) })
         }
       >
         <PasswordFields />
@@ -246,34 +256,16 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
   );
 }
 
-function RoleActions({ name }: { name: string }) {
-  const [scope, setScope] = useState("Prefix");
-  const labels = scope === "Range" ? ["Start", "End"] : [scope];
-  const grant: Submit = (field) => {
-    const keys = labels.map((label) => [
-      `${label.toLowerCase()}Base64`,
-      btoa(String.fromCharCode(...unescaped(field(label)))),
-    ]);
-    return sendJson("POST", pathOf("roles", name, "grant"), {
-      access: field("access"),
-      ...Object.fromEntries(keys),
-    });
-  };
+function RoleActions({ name, permissions }: Role) {
+  const grant = (permission: Permission) => post(pathOf("roles", name, "grant"), permission);
   return (
     <>
-      <ChangeButton class="quiet" label="Grant" title={`Grant a permission to ${name}`} submit={grant}>
-        <Select label="Access" name="access" options={["read", "write", "readwrite"]} />
-        <Choice label="Scope" options={["Prefix", "Key", "Range"]} chosen={scope} choose={setScope} />
-        {labels.map((label) => (
-          <Field
-            key={label}
-            label={label}
-            name={label}
-            class="code"
-            placeholder={label === "Prefix" ? "empty for all keys" : ""}
-          />
-        ))}
-      </ChangeButton>
+      <DialogButton
+        class="quiet"
+        label="Grant"
+        title={`Grant a permission to ${name}`}
+        content={(close) => <GrantForm present={permissions} grant={grant} close={close} />}
+      />
       <Deletion kind="role" name={name} />
     </>
   );

@@ -1,4 +1,4 @@
-import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { idOf, isPrefix, nameOf, phraseOf, type Scope } from "./access/scope.ts";
 import { useRights } from "./access/use-rights.ts";
 import { keyIn, previewOf } from "./byte-text.ts";
@@ -32,9 +32,25 @@ function rowOf(event: KeyEvent, number: number) {
   };
 }
 
+/** What a watch has received, the newest first, and where it continues. */
+interface Progress {
+  readonly scopeId: string;
+  readonly position: Position;
+  rows: ReturnType<typeof rowOf>[];
+}
+
+/** Outlasts the page, so that the watch continues when the user comes back from another page. */
+export interface LastWatch {
+  current?: Progress | undefined;
+}
+
 /** The page watches one scope at a time, because each watch takes one of the browser's six connections. */
-export function WatchPage({ asked }: { asked: Scope }) {
+export function WatchPage({ asked, last }: { asked: Scope; last: LastWatch }) {
   const [starts, setStarts] = useState(0);
+  const startAgain = (): void => {
+    last.current = undefined;
+    setStarts(starts + 1);
+  };
   const rights = useRights();
   const [first] = rights.readableWithin(asked.prefix);
   // A new grant must not move a running watch to other keys.
@@ -49,7 +65,7 @@ export function WatchPage({ asked }: { asked: Scope }) {
           prefix={asked.prefix}
           change={(text) => location.replace(linkTo("watch", { prefix: text }))}
         />
-        {scope && <Button onClick={() => setStarts(starts + 1)}>Start again</Button>}
+        {scope && <Button onClick={startAgain}>Start again</Button>}
       </PageHead>
       {offered.length > 0 && (
         <div class="scopes">
@@ -72,7 +88,7 @@ export function WatchPage({ asked }: { asked: Scope }) {
         </p>
       )}
       {scope ? (
-        <Changes key={`${starts} ${idOf(scope)}`} scope={scope} />
+        <Changes key={`${starts} ${idOf(scope)}`} scope={scope} last={last} />
       ) : (
         <p class="note plain">
           A watch needs the permission to read its keys, and your roles allow no{" "}
@@ -83,31 +99,36 @@ export function WatchPage({ asked }: { asked: Scope }) {
   );
 }
 
-function Changes({ scope }: { scope: Scope }) {
-  const received = useRef<ReturnType<typeof rowOf>[]>([]);
-  const position = useRef<Position>({});
-  const [rows, setRows] = useState(received.current);
+function Changes({ scope, last }: { scope: Scope; last: LastWatch }) {
+  const [progress] = useState(() => {
+    if (last.current?.scopeId !== idOf(scope))
+      last.current = { scopeId: idOf(scope), position: {}, rows: [] };
+    return last.current;
+  });
+  const [rows, setRows] = useState(progress.rows);
   const [isPaused, setPaused] = useState(false);
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
+  const [delay, delayed] = useState<Error>();
   const [shown, show] = useState<{ name: string; revision: number }>();
-  const isSuspended = useSuspension(position.current);
+  const isSuspended = useSuspension(progress.position);
   useWaitingForData(!isConnected && !error);
   useLayoutEffect(() => {
     if (isPaused || isSuspended) return undefined;
     const events = (all: KeyEvent[]) => {
-      const total = (received.current[0]?.number ?? 0) + all.length;
+      const total = (progress.rows[0]?.number ?? 0) + all.length;
       const newest = all
         .slice(-rowsMax)
         .reverse()
         .map((event, at) => rowOf(event, total - at));
-      received.current = [...newest, ...received.current].slice(0, rowsMax);
+      progress.rows = [...newest, ...progress.rows].slice(0, rowsMax);
     };
     const stop = new AbortController();
-    watchScope(scope, position.current, stop.signal, { events, connected }).catch(setError);
-    const timer = setInterval(() => setRows(received.current), drawEveryMs);
+    watchScope(scope, progress.position, stop.signal, { events, connected, delayed }).catch(setError);
+    const timer = setInterval(() => setRows(progress.rows), drawEveryMs);
     return () => {
       stop.abort();
+      connected(false);
       clearInterval(timer);
     };
   }, [isPaused, isSuspended]);
@@ -131,6 +152,9 @@ function Changes({ scope }: { scope: Scope }) {
   return (
     <Card title="Changes" actions={actions}>
       <Problem error={error} />
+      {delay && !error && !isPaused && (
+        <p class="note warn">The watch keeps trying to connect. {delay.message}</p>
+      )}
       <Table
         rows={rows}
         idOf={({ number }) => number}

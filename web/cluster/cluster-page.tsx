@@ -1,10 +1,11 @@
 import { isError, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
 import type { NodeStatus } from "../../src/api/status.ts";
 import { useRights } from "../access/use-rights.ts";
-import { request } from "../api.ts";
-import { Button, useAction } from "../parts/controls.tsx";
+import { ApiError, request } from "../api.ts";
+import { Button } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";
 import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { count, size } from "../quantities.ts";
 import { Chart } from "./chart.tsx";
 import { describeCondition, SharedConditions } from "./conditions.tsx";
@@ -20,7 +21,7 @@ export function ClusterPage({ data, error, usersOn }: Cluster & { usersOn: boole
     <>
       <PageHead title="Cluster">
         {isAdmin && (
-          <Button aria-busy={backup.isBusy} onClick={() => backup.run(downloadBackup)}>
+          <Button aria-busy={backup.isBusy} onClick={() => backup.run("Download backup", downloadBackup)}>
             {backup.isBusy ? "Downloading…" : "Download backup"}
           </Button>
         )}
@@ -55,7 +56,7 @@ export function ClusterPage({ data, error, usersOn }: Cluster & { usersOn: boole
 async function downloadBackup(): Promise<void> {
   const response = await request("GET", "snapshot", { signal: null });
   const content = await response.blob().catch(() => {
-    throw new Error("The backup did not arrive completely. Try again, or use kvraft snapshot save.");
+    throw new ApiError(0, "The backup did not arrive completely. Try again, or use kvraft snapshot save.");
   });
   download(`backup-${response.headers.get("Kvraft-Revision")}.kvraft`, content);
 }

@@ -1,7 +1,9 @@
-import { useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { leaderOf } from "../../src/api/cluster-health.ts";
 import { read } from "../api.ts";
 import { useHasAppeared } from "../parts/first-paint.ts";
 import { type Loaded, noteClusterState, useLoad } from "../parts/use-load.ts";
+import { noteFeatureLevel } from "../write.ts";
 import { chartSpanMs } from "./chart-paths.ts";
 import { readStatus } from "./clock.ts";
 import type { Status } from "./health.ts";
@@ -22,6 +24,7 @@ export type Cluster = Loaded<
 /**
  * Asks for the status each second, on all pages, and keeps the points of the last minute. Only the page Cluster asks
  * at once. The other pages get their own data first, because the status waits for the slowest member.
+ * Fires the event `recovery` on the window when the status shows a leader again.
  */
 export function useCluster(isClusterPage: boolean): Cluster {
   const isWanted = useHasAppeared() || isClusterPage;
@@ -30,6 +33,8 @@ export function useCluster(isClusterPage: boolean): Cluster {
     if (!isWanted) return undefined;
     const atMs = performance.now();
     const [status, figures] = await Promise.all([readStatus(), read<Figures & Size>("figures")]);
+    const { level } = leaderOf(status.nodes) ?? {};
+    if (level !== undefined) noteFeatureLevel(level);
     const kept = samples.current.filter((sample) => sample.atMs >= atMs - chartSpanMs - everyMs);
     // A reload comes out of turn. Its short interval would give a false peak.
     if (kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });
@@ -44,5 +49,7 @@ export function useCluster(isClusterPage: boolean): Cluster {
   const states = cluster.data?.status.nodes.map(({ revision, leader }) => [revision, leader]);
   // Without a status, anything may have changed.
   noteClusterState(cluster.error ? `${performance.now()}` : JSON.stringify(states ?? []));
+  const isServing = !cluster.error && leaderOf(cluster.data?.status.nodes ?? []) !== undefined;
+  useLayoutEffect(() => void (isServing && dispatchEvent(new Event("recovery"))), [isServing]);
   return cluster;
 }

@@ -1,10 +1,11 @@
-import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
+import { history, historyKeymap, standardKeymap } from "@codemirror/commands";
 import { json } from "@codemirror/lang-json";
 import { yaml } from "@codemirror/lang-yaml";
-import { bracketMatching, HighlightStyle, indentOnInput, syntaxHighlighting } from "@codemirror/language";
+import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import { Compartment } from "@codemirror/state";
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
+import { exactText, startOf } from "./exact-text.ts";
 import type { Format } from "./formats.ts";
 
 const languages = { JSON: json(), YAML: yaml() };
@@ -26,8 +27,8 @@ const theme = EditorView.theme({
   ".cm-specialChar": { color: "var(--bad)" },
 });
 
-/** The form saves on Ctrl+Enter. Tab is not bound either, so that it moves the focus. */
-const keys = [...defaultKeymap.filter(({ key }) => key !== "Mod-Enter"), ...historyKeymap];
+/** Ctrl+Enter and Tab are not bound, so that they save the form and move the focus. */
+const keys = [...standardKeymap, ...historyKeymap];
 
 /** CodeMirror for one value. */
 export class CodeEditor {
@@ -41,6 +42,7 @@ export class CodeEditor {
       root,
       parent: root,
       doc: text,
+      selection: { anchor: startOf(text) },
       extensions: [
         this.#language.of([]),
         theme,
@@ -49,7 +51,7 @@ export class CodeEditor {
         highlightSpecialChars(),
         history(),
         bracketMatching(),
-        indentOnInput(),
+        exactText,
         keymap.of(keys),
         EditorView.lineWrapping,
         EditorView.contentAttributes.of({ "aria-label": "Value", tabindex: "0" }),

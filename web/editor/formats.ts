@@ -1,5 +1,6 @@
 import { type JSONVisitor, printParseErrorCode, visit as visitJson } from "jsonc-parser";
 import { isCollection, isScalar, parseAllDocuments, visit } from "yaml";
+import { withoutByteOrderMark } from "../byte-text.ts";
 
 export type Format = "JSON" | "YAML";
 
@@ -12,7 +13,7 @@ export function formatOf(text: string): Format | undefined {
 /** Returns why the text is not valid in the format, or undefined if it is. */
 export function problemOf(format: Format, text: string): string | undefined {
   try {
-    if (format === "JSON") checkJson(text);
+    if (format === "JSON") checkJson(withoutByteOrderMark(text));
     else checkYaml(text);
     return undefined;
   } catch (error) {

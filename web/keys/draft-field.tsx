@@ -40,8 +40,7 @@ export function DraftField({ script, draft, format, change }: DraftProps) {
   const convert = (form: Draft["form"]) => {
     try {
       const text = form === "Hex" ? hexOf(bytesOf(draft), " ") : plainTextOf(bytesOf(draft));
-      if (text === undefined)
-        throw new Error("These bytes are not plain text. A text field would change them.");
+      if (text === undefined) throw new Error("These bytes are not plain text.");
       if (form !== draft.form) change({ form, text });
       setError(undefined);
     } catch (problem) {

@@ -22,13 +22,14 @@ function differenceOf(stored: Version | null, draft: Draft | undefined): string[
 }
 
 interface ConflictProps {
+  readonly name: string;
   readonly conflict: Conflict;
   readonly draft: Draft | undefined;
   readonly ttl: string;
 }
 
 /** Shows what "Overwrite" would change. The lines follow the draft, so that the user can merge by hand. */
-export function ConflictView({ conflict, draft, ttl }: ConflictProps) {
+export function ConflictView({ name, conflict, draft, ttl }: ConflictProps) {
   const { stored, isRepeated } = conflict;
   const note = useRef<HTMLParagraphElement>(null);
   // The focus scrolls the note into view, and leaves the button that a second Enter would press.
@@ -48,7 +49,7 @@ export function ConflictView({ conflict, draft, ttl }: ConflictProps) {
           {lines === undefined ? (
             <>
               <h3>The stored value</h3>
-              <ValueView value={stored.value} />
+              <ValueView name={name} value={stored.value} />
             </>
           ) : lines.length === 0 ? (
             <h3>The stored value is the same as yours</h3>

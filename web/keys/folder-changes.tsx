@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { allKeys, phraseOf, queryOf, type Scope, scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
-import { type Query, request, unreadable } from "../api.ts";
+import type { Query } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import { Button, Dialog, Form } from "../parts/controls.tsx";
 import { HideValuesSwitch } from "../parts/hidden-values.tsx";
@@ -9,7 +9,7 @@ import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
 import { type Changes, valuesOf, withValues } from "./change-values.tsx";
-import { changesIn, EffectTable, type Rollback } from "./folder-rollback.tsx";
+import { changesIn, EffectTable, type Rollback, sendRollback } from "./folder-rollback.tsx";
 import { timeOf } from "./key-history.tsx";
 import { readKeys } from "./local-copy.tsx";
 
@@ -90,10 +90,12 @@ function ChangeList({
       <div class="buttons">
         <HideValuesSwitch />
         {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
-        {data?.more && <Button onClick={() => setNewest(data.changes.at(-1)!.revision - 1)}>Older</Button>}
-        <Button autofocus onClick={close}>
-          Close
-        </Button>
+        {data?.more && (
+          <Button data-repeats onClick={() => setNewest(data.changes.at(-1)!.revision - 1)}>
+            Older
+          </Button>
+        )}
+        <Button onClick={close}>Close</Button>
       </div>
     </>
   );
@@ -122,10 +124,7 @@ function summaryOf({ counts, keys }: Changes) {
 function Undo({ scope, revision, close }: { scope: Scope; revision: number; close: () => void }) {
   const seesAll = useRights().mayRead(allKeys);
   const queries = { whole: queryOf(seesAll ? allKeys : scope), part: { ...queryOf(scope), partial: 1 } };
-  const send = async (query: Query): Promise<Rollback> => {
-    const response = await request("POST", "undo", { query: { ...query, revision }, signal: null });
-    return response.json().catch(unreadable);
-  };
+  const send = (query: Query) => sendRollback("undo", { ...query, revision });
   const previews = {
     whole: useLoad(() => send({ ...queries.whole, dryRun: 1 }), []),
     part: useLoad(() => send({ ...queries.part, dryRun: 1 }), []),

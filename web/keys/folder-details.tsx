@@ -1,18 +1,20 @@
 import { useState } from "preact/hooks";
-import { isPrefix, nameOf, queryOf, type Scope } from "../access/scope.ts";
+import { isPrefix, nameOf, phraseOf, queryOf, type Scope } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
-import { hexKey, request } from "../api.ts";
+import { hexKey } from "../api.ts";
 import { keyIn, previewOf, withVisibleEnds } from "../byte-text.ts";
-import { Button, ChangeButton, useAction } from "../parts/controls.tsx";
+import { Button } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";
 import { ListedValue } from "../parts/hidden-values.tsx";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { keysText } from "../quantities.ts";
 import { lastFolderOf } from "../separators.ts";
 import { ChangesButton } from "./folder-changes.tsx";
+import { DeletionButton } from "./folder-deletion.tsx";
 import { RollbackButton } from "./folder-rollback.tsx";
-import { type Listing, pagesOf, rowsMax } from "./listing.ts";
+import { countOf, type Listing, pagesOf, rowsMax } from "./listing.ts";
 import { readKeys } from "./local-copy.tsx";
 
 const keysPerPage = 50;
@@ -25,9 +27,6 @@ async function exportKeys(scope: Scope): Promise<void> {
   const words = nameOf(scope).match(/[\p{L}\p{N}]+/gu) ?? ["keys"];
   download(`${words.join("-").slice(0, 100)}.jsonl`, new Blob(parts));
 }
-
-const countOf = async (scope: Scope) =>
-  (await readKeys<{ count: number }>("kv", { ...queryOf(scope), count: 1 })).count;
 
 /** Shows all keys of a scope that the user may read, also those of deeper folders. */
 export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: string) => string }) {
@@ -48,6 +47,11 @@ export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: s
   const exporting = useAction();
   const records = page.data?.records;
   const hasKeys = records !== undefined && records.length > 0;
+  const noKeys = mayEditAll
+    ? "Add a key with New key, or many with kvraft import."
+    : "There are no such keys.";
+  // The search may list other keys, which contain the text.
+  const emptyText = prefix && isPrefix(scope) ? `No key starts with ${withVisibleEnds(prefix)}.` : noKeys;
   return (
     <section class="card folder" aria-label="Selected prefix">
       <div class="head">
@@ -57,34 +61,26 @@ export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: s
         </h2>
         {total.data !== undefined && <small>{keysText(total.data)}</small>}
         {hasKeys && (
-          <Button aria-busy={exporting.isBusy} onClick={() => exporting.run(() => exportKeys(scope))}>
+          <Button
+            aria-busy={exporting.isBusy}
+            onClick={() => exporting.run(`Export ${phraseOf(scope)}`, () => exportKeys(scope))}
+          >
             {exporting.isBusy ? "Exporting…" : "Export"}
           </Button>
         )}
         <ChangesButton scope={scope} />
-        {isFolder && mayEditAll && <RollbackButton prefix={prefix} />}
-        {hasKeys && prefix !== "" && mayEditAll && (
-          <ChangeButton
-            class="danger"
-            label="Delete"
-            title={`Delete all keys that start with ${withVisibleEnds(prefix)}`}
-            submit={() =>
-              request("DELETE", "kv", { query: queryOf(scope), signal: null }).then(() => setPassed([]))
-            }
-          >
-            <DeletionWarning prefix={prefix} />
-          </ChangeButton>
+        {prefix !== "" && mayEditAll && (
+          <>
+            <RollbackButton prefix={prefix} />
+            <DeletionButton prefix={prefix} hasKeys={hasKeys} deleted={() => setPassed([])} />
+          </>
         )}
       </div>
       <Problem error={page.error ?? total.error ?? exporting.error} />
       <Table
         rows={records}
         idOf={keyIn}
-        empty={
-          prefix || !mayEditAll
-            ? "There are no such keys."
-            : "Add a key with New key, or many with kvraft import."
-        }
+        empty={emptyText}
         columns={{
           Key: (record) => (
             <a class="code" href={linkOf(keyIn(record))}>
@@ -100,10 +96,11 @@ export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: s
       />
       {(after !== undefined || page.data?.nextQuery) && (
         <div class="buttons">
-          <Button disabled={after === undefined} onClick={() => setPassed(passed.slice(0, -1))}>
+          <Button data-repeats disabled={after === undefined} onClick={() => setPassed(passed.slice(0, -1))}>
             Previous
           </Button>
           <Button
+            data-repeats
             disabled={!page.data?.nextQuery}
             onClick={() => setPassed([...new Set([...passed, keyIn(records!.at(-1)!)])])}
           >
@@ -112,16 +109,5 @@ export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: s
         </div>
       )}
     </section>
-  );
-}
-
-/** Counts again, because the folder may have been on the screen for hours. */
-function DeletionWarning({ prefix }: { prefix: string }) {
-  const { data: total } = useLoad(() => countOf({ prefix }), []);
-  return (
-    <p>
-      This deletes <b>{total === undefined ? "the keys" : keysText(total)}</b>, including those below longer
-      prefixes. Roll back undoes it, as long as the history has the deletion.
-    </p>
   );
 }

@@ -2,9 +2,10 @@ import { useState } from "preact/hooks";
 import { queryOf } from "../access/scope.ts";
 import { type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
-import { Button, Dialog, Field, Form } from "../parts/controls.tsx";
+import { DialogButton, Field, Form } from "../parts/controls.tsx";
 import { emptyKey, Table } from "../parts/layout.tsx";
 import { keysText } from "../quantities.ts";
+import { writeOnce } from "../write.ts";
 
 const effects = {
   restore: "comes back",
@@ -22,30 +23,24 @@ export interface Rollback {
   readonly keys: readonly (Parameters<typeof keyIn>[0] & { readonly action: keyof typeof effects })[];
 }
 
-async function rollBack(prefix: string, query: Query): Promise<Rollback> {
-  const response = await request("POST", "rollback", {
-    query: { ...queryOf({ prefix }), ...query },
-    signal: null,
-  });
+/** Sends a rollback or an undo, or its dry run. A large one takes long, so the request has no timeout. */
+export async function sendRollback(path: "rollback" | "undo", query: Query): Promise<Rollback> {
+  const response = await (query["dryRun"] ? request : writeOnce)("POST", path, { query, signal: null });
   return response.json().catch(unreadable);
 }
+
+const rollBack = (prefix: string, query: Query) =>
+  sendRollback("rollback", { ...queryOf({ prefix }), ...query });
 
 export const changesIn = ({ counts }: Rollback) => counts.restore + counts.revert + counts.delete;
 
 export function RollbackButton({ prefix }: { prefix: string }) {
-  const [isOpen, setOpen] = useState(false);
-  const title = `Roll back the keys that start with ${prefix}`;
   return (
-    <>
-      <Button writes aria-label={title} onClick={() => setOpen(true)}>
-        Roll back
-      </Button>
-      {isOpen && (
-        <Dialog title={title} close={() => setOpen(false)}>
-          <Steps prefix={prefix} close={() => setOpen(false)} />
-        </Dialog>
-      )}
-    </>
+    <DialogButton
+      label="Roll back"
+      title={`Roll back the keys that start with ${prefix}`}
+      content={(close) => <Steps prefix={prefix} close={close} />}
+    />
   );
 }
 
@@ -60,7 +55,8 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         cancel={close}
         submit={(field) => rollBack(prefix, { to: field("to").trim(), dryRun: 1 }).then(setShown)}
       >
-        <Field label="How long ago, or a revision" name="to" defaultValue="10m" required />
+        <Field label="How long ago, or a revision" name="to" placeholder="such as 10m, or 1234" required />
+        <p>Keys that are younger are deleted. To take back a single change, use Undo in Changes.</p>
       </Form>
     );
   const { dryRun, to, revision, counts, keys } = shown;

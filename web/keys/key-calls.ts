@@ -1,8 +1,9 @@
 /** Reads and changes one key. Each change names the version that the user has seen, so it never overwrites an unseen one. */
 
-import { ApiError, hasStatus, hexKey, type Query, request, unreadable } from "../api.ts";
+import { ApiError, hasStatus, hexKey, type Query, unreadable } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil, readStatus } from "../cluster/clock.ts";
+import { write } from "../write.ts";
 import { requestKeys } from "./local-copy.tsx";
 
 export interface Version {
@@ -33,25 +34,37 @@ export async function getKey(key: string, revision?: number): Promise<Version | 
   }
 }
 
-async function change(method: string, key: string, seen: Version | null, body: Bytes | null, query: Query) {
+/** Returns the revision of the change. */
+async function change(
+  method: string,
+  key: string,
+  seen: Version | null,
+  body: Bytes | null,
+  query: Query,
+): Promise<number> {
   const headers = seen ? { "If-Match": `"${seen.modified}"` } : { "If-None-Match": "*" };
   try {
-    await request(method, `kv/${hexKey(key)}`, { query: { encoding: "hex", ...query }, headers, body });
+    const response = await write(method, `kv/${hexKey(key)}`, {
+      query: { encoding: "hex", ...query },
+      headers,
+      body,
+    });
+    return Number(response.headers.get("Kvraft-Revision"));
   } catch (error) {
     if (!hasStatus(error, 412) && !(method === "DELETE" && hasStatus(error, 404))) throw error;
     const found = seen ? `The key has changed since revision ${seen.modified}` : "The key exists already";
-    throw new ApiError(412, `${found}. Nothing was written.`);
+    throw new ApiError(412, `${found}. Nothing was written.`, (error as ApiError).code);
   }
 }
 
 /** Keeps the lease of the key. `ttl` is a duration, `keep`, or empty for none. */
-export function putKey(key: string, seen: Version | null, value: Bytes, ttl: string): Promise<void> {
+export function putKey(key: string, seen: Version | null, value: Bytes, ttl: string): Promise<number> {
   return change("PUT", key, seen, value, { ttl: ttl || undefined, lease: seen?.lease });
 }
 
 export const keptTtl = (seen: Version | null) => (seen?.expires ? "keep" : "");
 
-export function deleteKey(key: string, seen: Version): Promise<void> {
+export function deleteKey(key: string, seen: Version): Promise<number> {
   return change("DELETE", key, seen, null, {});
 }
 

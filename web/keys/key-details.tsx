@@ -1,20 +1,37 @@
 import { useMemo, useRef } from "preact/hooks";
 import { scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
+import { hasStatus, request } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil } from "../cluster/clock.ts";
-import { Button, useAction } from "../parts/controls.tsx";
+import { Button } from "../parts/controls.tsx";
 import { Answer, emptyKey, Facts, Problem } from "../parts/layout.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { count, duration } from "../quantities.ts";
 import { deleteKey, getKey, undoDeletion, type Version } from "./key-calls.ts";
-import { History, historyOf } from "./key-history.tsx";
+import { beginEdit } from "./key-editor.tsx";
+import { type Change, History, historyOf } from "./key-history.tsx";
 import { KeyValue } from "./value-view.tsx";
 
 async function stateOf(key: string) {
   const version = await getKey(key);
-  const last = version ? undefined : (await historyOf(key, 1)).versions[0];
-  return { version, deletedAt: last?.type === "put" ? undefined : last?.revision };
+  const [last, before] = version ? [] : (await historyOf(key, 2)).versions;
+  return { version, deletedAt: last?.type === "put" ? undefined : last?.revision, before };
+}
+
+/** Returns why an undo of the deletion would fail, given the version before it. Null while that is not known yet. */
+function useUndoProblem(before: Change | undefined): string | undefined | null {
+  const { lease, expires } = before ?? {};
+  const { data: checked } = useLoad(async () => {
+    const error = lease && (await request("GET", `leases/${lease}`).catch((error) => error));
+    return { lease, hasEnded: hasStatus(error, 404) };
+  }, [lease]);
+  if (before === undefined) return "The history has no earlier value.";
+  if (expires !== undefined && (msUntil(expires) ?? 1) <= 0)
+    return "Its TTL has expired. You can restore a value from the history.";
+  if (checked?.lease !== lease) return null;
+  return checked?.hasEnded ? "Its lease has ended. You can restore a value from the history." : undefined;
 }
 
 /**
@@ -32,7 +49,6 @@ function useStableBytes(bytes: Bytes | undefined): Bytes | undefined {
 
 interface DetailsProps {
   readonly name: string;
-  readonly edit: (version: Version) => void;
 }
 
 export function KeyDetails(props: DetailsProps) {
@@ -46,11 +62,12 @@ export function KeyDetails(props: DetailsProps) {
 }
 
 /** The details follow changes. An edit refers to the version with which it began. */
-function ReadableKey({ name, edit }: DetailsProps) {
+function ReadableKey({ name }: DetailsProps) {
   const mayEdit = useRights().mayEdit(scopeOfKey(name));
   const { data, error } = useLoad(() => stateOf(name), [], "change");
   const action = useAction();
-  const { version, deletedAt } = data ?? {};
+  const { version, deletedAt, before } = data ?? {};
+  const undoProblem = useUndoProblem(before);
   const value = useStableBytes(version?.value);
   return (
     <div class="stack">
@@ -58,7 +75,7 @@ function ReadableKey({ name, edit }: DetailsProps) {
         <div class="head">
           <h2 class="code">{name || emptyKey}</h2>
           {version && mayEdit && (
-            <Button writes shortcut="e" onClick={() => edit(version)}>
+            <Button writes shortcut="e" onClick={() => beginEdit(name, version)}>
               Edit
             </Button>
           )}
@@ -67,17 +84,17 @@ function ReadableKey({ name, edit }: DetailsProps) {
               writes
               shortcut="Delete"
               class="danger"
-              onClick={() => action.run(() => deleteKey(name, version))}
+              onClick={() => action.run(`Delete ${name}`, () => deleteKey(name, version))}
             >
               Delete
             </Button>
           )}
-          {deletedAt && mayEdit && (
+          {deletedAt && mayEdit && undoProblem === undefined && (
             <Button
               writes
               shortcut="u"
               class="primary"
-              onClick={() => action.run(() => undoDeletion(name, deletedAt))}
+              onClick={() => action.run(`Undo the deletion of ${name}`, () => undoDeletion(name, deletedAt))}
             >
               Undo
             </Button>
@@ -86,10 +103,12 @@ function ReadableKey({ name, edit }: DetailsProps) {
         <Problem error={error} />
         <Answer text={error ? undefined : action.error?.message} />
         {version && <Facts of={factsOf(version)} />}
-        {value && <KeyValue value={value} />}
+        {value && <KeyValue name={name} value={value} />}
         {version === null && (
           <p class="empty" role="status">
-            {deletedAt ? `This key was deleted at revision ${deletedAt}.` : "This key does not exist."}
+            {deletedAt
+              ? `This key was deleted at revision ${deletedAt}. ${undoProblem ?? ""}`
+              : "This key does not exist."}
           </p>
         )}
       </section>

@@ -2,23 +2,19 @@ import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { hasStatus } from "../api.ts";
 import { type Bytes, hexOf, plainTextOf, textOf, utf8 } from "../byte-text.ts";
 import type { Format } from "../editor/main.ts";
-import { Button, Dialog, Field, Form, useAction } from "../parts/controls.tsx";
+import { Button, Dialog, Field, Form } from "../parts/controls.tsx";
 import { Answer, Problem } from "../parts/layout.tsx";
-import { useWindowEvent } from "../parts/route.ts";
+import { linkTo, routeNow, useWindowEvent } from "../parts/route.ts";
+import { useAction, useIsMounted } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { bytesOf, type Draft, DraftField } from "./draft-field.tsx";
 import { type Conflict, ConflictView } from "./edit-conflict.tsx";
-import { type Edit, keepEdit } from "./kept-edit.ts";
+import { type Edit, keepEdit, keptEdit } from "./kept-edit.ts";
 import { getKey, keptTtl, putKey, type Version } from "./key-calls.ts";
 import { type EditorScript, loadEditor } from "./load-editor.ts";
 
 /** The checks of a larger value would freeze the page. The user can still change its time to live. */
 const editedBytesMax = 256 * 1024;
-
-interface EditorProps {
-  readonly begun: Edit;
-  readonly close: (savedKey?: string) => void;
-}
 
 function draftOf(value = utf8("")): Draft | undefined {
   if (value.length > editedBytesMax) return undefined;
@@ -26,20 +22,36 @@ function draftOf(value = utf8("")): Draft | undefined {
   return text === undefined ? { form: "Hex", text: hexOf(value, " ") } : { form: "Text", text };
 }
 
-export function editOf(key: string, version: Version | null): Edit {
-  return { key, version, draft: draftOf(version?.value), ttl: keptTtl(version) };
+export function beginEdit(key: string, version: Version | null): void {
+  keepEdit({ key, version, draft: draftOf(version?.value), ttl: keptTtl(version), isChanged: false });
+}
+
+const close = (): void => keepEdit(undefined);
+const change = (part: Partial<Edit>): void => keepEdit({ ...keptEdit()!, ...part, isChanged: true });
+const titleOf = ({ key, version }: Edit): string => (version ? `Edit ${key}` : "New key");
+
+/** Shows the open edit above any page. */
+export function KeyEditor() {
+  const [edit, setEdit] = useState(keptEdit);
+  useWindowEvent("edit", () => setEdit(keptEdit()));
+  useWindowEvent("popstate", () => keptEdit()?.isChanged || close());
+  return edit ? <EditDialog edit={edit} /> : null;
 }
 
 /** The dialog opens before the editor has arrived, so that the keys which the user types are no shortcuts. */
-export function KeyEditor(props: EditorProps) {
-  const { begun, close } = props;
+function EditDialog({ edit }: { edit: Edit }) {
   const { data: script, error } = useLoad(loadEditor, []);
   return (
-    <Dialog title={begun.version ? `Edit ${begun.key}` : "New key"} close={() => close()}>
+    <Dialog title={titleOf(edit)} close={close} isPinned={edit.isChanged}>
       <Problem error={error} />
-      {script ? <KeyForm {...props} script={script} /> : !error && <p class="empty">Loading the editor…</p>}
+      {script ? <KeyForm edit={edit} script={script} /> : !error && <p class="empty">Loading the editor…</p>}
     </Dialog>
   );
+}
+
+function showNewKey(key: string): void {
+  const { page, query } = routeNow();
+  location.assign(linkTo("keys", { prefix: (page === "keys" && query.get("prefix")) || undefined, key }));
 }
 
 function storedFormat(script: EditorScript, version: Version | null): Format | undefined {
@@ -54,33 +66,38 @@ function warningOf(script: EditorScript, format: Format | undefined, value: Byte
   return problem && `The stored value is valid ${format}, and yours is not. ${problem}. Nothing was written.`;
 }
 
-/** The second click of a double click could hit a button that has appeared after the first one. */
-const onSingleClick = (run: () => void) => (event: MouseEvent) => event.detail <= 1 && run();
-
 /**
  * The form asks again in two cases. After a conflict it keeps the draft, and only the button "Overwrite" writes. It also
  * warns before a broken value replaces valid JSON or YAML.
  */
-function KeyForm({ begun, close, script }: EditorProps & { script: EditorScript }) {
-  const [edit, setEdit] = useState(begun);
+function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
   const { key, version, draft, ttl } = edit;
-  const change = (part: Partial<Edit>): void => setEdit((earlier) => ({ ...earlier, ...part }));
+  const isMounted = useIsMounted();
+  const [savedAt, setSavedAt] = useState<number>();
   const [conflict, setConflict] = useState<Conflict>();
   const [warned, setWarned] = useState<{ draft: Draft; warning: string }>();
   const overwriting = useAction();
   const seen = conflict ? conflict.stored : version;
   const format = useMemo(() => storedFormat(script, seen), [seen]);
-  const storedText = useMemo(() => draftOf(version?.value)?.text, []);
   const warning = warned?.draft === draft ? warned?.warning : undefined;
-  useLayoutEffect(() => keepEdit(edit), [edit]);
-  // Escape would close the dialog, and users of some editors press it by habit.
-  useWindowEvent("keydown", (event) => {
-    if ((event as KeyboardEvent).key === "Escape" && draft?.text !== storedText) event.preventDefault();
-  });
   // A new key begins with its name, and a value that is too large with its time to live.
   useLayoutEffect(() => {
     if (!version || !draft) document.querySelector<HTMLElement>("dialog input")!.focus();
   }, []);
+  /** Closes the editor, unless the user has typed on while the write was under way. */
+  const finish = async (revision: number): Promise<void> => {
+    if (keptEdit() === edit) {
+      close();
+      if (!version) showNewKey(key);
+      return;
+    }
+    setSavedAt(revision);
+    // Without the saved version, the next write would show the user's own one as a conflict.
+    const saved = await getKey(key, revision).catch(() => null);
+    if (!saved || !isMounted() || keptEdit()?.key !== key) return;
+    setConflict(undefined);
+    change({ version: saved });
+  };
   const save = async (): Promise<void> => {
     if (ttl.trim() === "keep" && version?.expires && !seen?.expires)
       throw new Error("The key has no TTL to keep any more. Enter a new one, or empty the field.");
@@ -88,11 +105,13 @@ function KeyForm({ begun, close, script }: EditorProps & { script: EditorScript 
     const newWarning = draft && !warning && warningOf(script, format, value);
     if (newWarning) return setWarned({ draft, warning: newWarning });
     try {
-      await putKey(key, seen, value, ttl.trim());
-      close(key);
+      const revision = await putKey(key, seen, value, ttl.trim());
+      if (isMounted()) await finish(revision);
     } catch (error) {
       if (!version || !hasStatus(error, 412)) throw error;
-      setConflict({ stored: await getKey(key), isRepeated: conflict !== undefined });
+      const stored = await getKey(key);
+      if (!isMounted()) throw error;
+      setConflict({ stored, isRepeated: conflict !== undefined });
       setWarned(undefined);
     }
   };
@@ -102,15 +121,15 @@ function KeyForm({ begun, close, script }: EditorProps & { script: EditorScript 
       <Button
         class="danger"
         aria-busy={overwriting.isBusy}
-        onClick={onSingleClick(() => overwriting.run(save))}
+        onClick={() => overwriting.run(titleOf(edit), save)}
       >
         Overwrite{anyway}
       </Button>
-      <Button onClick={onSingleClick(close)}>Discard my change</Button>
+      <Button onClick={close}>Discard my change</Button>
     </>
   );
   return (
-    <Form verb={`Save${anyway}`} submit={save} cancel={() => close()} choices={choices}>
+    <Form verb={`Save${anyway}`} submit={save} cancel={close} choices={choices}>
       <div class="edit">
         <div class="stack">
           {!version && (
@@ -136,12 +155,18 @@ function KeyForm({ begun, close, script }: EditorProps & { script: EditorScript 
             onInput={(event) => change({ ttl: event.currentTarget.value })}
           />
         </div>
-        {conflict && <ConflictView conflict={conflict} draft={draft} ttl={ttl} />}
+        {conflict && <ConflictView name={key} conflict={conflict} draft={draft} ttl={ttl} />}
       </div>
       {version?.lease && !seen?.lease && (
         <Answer
           tone="warn"
           text="The key has lost its lease. If you overwrite it, no lease will delete it."
+        />
+      )}
+      {savedAt && (
+        <Answer
+          tone="warn"
+          text={`Saved at revision ${savedAt}. What you have typed since then is not saved yet.`}
         />
       )}
       <Answer tone="warn" text={warning} />

@@ -3,9 +3,10 @@ import { scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
 import { hasStatus, hexKey } from "../api.ts";
 import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
-import { Button, Dialog, useAction } from "../parts/controls.tsx";
+import { Button, Dialog } from "../parts/controls.tsx";
 import { ListedValue } from "../parts/hidden-values.tsx";
 import { Answer, Badge, Card, Problem, Table } from "../parts/layout.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { changedLines } from "./changed-lines.ts";
 import { DiffView } from "./diff-view.tsx";
@@ -20,6 +21,7 @@ export interface Change {
   readonly time?: string;
   readonly user?: string;
   readonly lease?: string;
+  readonly expires?: string;
 }
 
 const versionsPerPage = 10;
@@ -51,12 +53,16 @@ export function History({ name, current }: { name: string; current: Version | nu
   const mayEdit = useRights().mayEdit(scopeOfKey(name));
   const restore = (value: Bytes, seen: Version | null) => {
     show(undefined);
-    action.run(() => putKey(name, seen, value, keptTtl(seen)));
+    action.run(`Restore a value of ${name}`, () => putKey(name, seen, value, keptTtl(seen)));
   };
   const pages = (
     <>
       {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
-      {data?.more && <Button onClick={() => setNewest(data.versions.at(-1)!.revision - 1)}>Older</Button>}
+      {data?.more && (
+        <Button data-repeats onClick={() => setNewest(data.versions.at(-1)!.revision - 1)}>
+          Older
+        </Button>
+      )}
     </>
   );
   return (
@@ -141,7 +147,7 @@ export function RevisionView(props: RevisionProps) {
   return (
     <>
       <Changes key={showsSecrets} {...props} showsSecrets={showsSecrets} />
-      <ValueView value={props.value} revealed={revealed} />
+      <ValueView name={props.name} value={props.value} revealed={revealed} />
     </>
   );
 }

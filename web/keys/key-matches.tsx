@@ -2,7 +2,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import type { Rights } from "../access/rights.ts";
 import { queryOfRange } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
-import { bytesIn, escapedExceptEnds, withVisibleEnds } from "../byte-text.ts";
+import { bytesIn, escapedExceptEnds, hexOf, unescaped, withVisibleEnds } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
 import { useWindowEvent } from "../parts/route.ts";
@@ -28,18 +28,22 @@ async function* readableNames({ readable }: Rights): AsyncGenerator<Listing, und
 
 /** Yields after each page of names, and at the end of each round. The tree shows the keys that start with `part`. */
 async function* search(part: string, rights: Rights): AsyncGenerator<Found, undefined> {
-  const wanted = part.toLowerCase();
+  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+  const partBytes = unescaped(part);
+  // The user may type a backslash or an invisible character as it is, or as the console shows it.
+  const wanted = [part, escapedExceptEnds(partBytes)].map((form) => form.toLowerCase());
   const matches: string[] = [];
   let searched = 0;
   const found = (state: Found["state"]) => ({ matches: [...matches], searched, state });
   for await (const { records } of readableNames(rights)) {
     for (const record of records) {
-      const typed = escapedExceptEnds(bytesIn(record, "key")!);
+      const bytes = bytesIn(record, "key")!;
+      const typed = escapedExceptEnds(bytes);
       const key = withVisibleEnds(typed);
-      const forms = [typed, key];
+      const forms = [decoder.decode(bytes), typed, key].map((form) => form.toLowerCase());
       const isMatch =
-        forms.some((form) => form.toLowerCase().includes(wanted)) &&
-        !forms.some((form) => form.startsWith(part));
+        forms.some((form) => wanted.some((each) => form.includes(each))) &&
+        hexOf(bytes.subarray(0, partBytes.length)) !== hexOf(partBytes);
       const isFull = isMatch && matches.length > 0 && matches.length % matchesPerRound === 0;
       if (isFull || (searched > 0 && searched % keysPerRound === 0)) yield found("paused");
       searched++;

@@ -149,7 +149,7 @@ function Entries(props: TreeProps) {
       )}
       {pages?.at(-1)?.nextQuery && (
         <li>
-          <Button class="quiet" onClick={() => setPageCount(pageCount + 1)}>
+          <Button data-repeats class="quiet" onClick={() => setPageCount(pageCount + 1)}>
             Show more
           </Button>
         </li>

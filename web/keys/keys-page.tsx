@@ -1,4 +1,3 @@
-import { useState } from "preact/hooks";
 import { OwnPermissions } from "../access/own-permissions.tsx";
 import { covers, idOf, onlyKeyOf, rangeOf, type Scope, scopeInAddress, scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
@@ -6,12 +5,11 @@ import { escaped, unescaped } from "../byte-text.ts";
 import { Button, PrefixSearch } from "../parts/controls.tsx";
 import { HideValuesSwitch } from "../parts/hidden-values.tsx";
 import { PageHead } from "../parts/layout.tsx";
-import { linkTo, useWindowEvent } from "../parts/route.ts";
+import { linkTo } from "../parts/route.ts";
 import { reloadAll } from "../parts/use-load.ts";
 import { FolderDetails } from "./folder-details.tsx";
-import { type Edit, keepEdit, keptEdit } from "./kept-edit.ts";
 import { KeyDetails } from "./key-details.tsx";
-import { editOf, KeyEditor } from "./key-editor.tsx";
+import { beginEdit } from "./key-editor.tsx";
 import { KeyMatches } from "./key-matches.tsx";
 import { KeyTree, moveInTree } from "./key-tree.tsx";
 import { LocalCopyNote } from "./local-copy.tsx";
@@ -24,8 +22,6 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
   const prefix = canonical(search);
   const selected = key === null ? undefined : canonical(key);
   const folder = selected === undefined ? scopeInAddress(query, "folder") : undefined;
-  // The editor belongs to the page, so that it stays open when the user loses the permission to read the key.
-  const [edit, setEdit] = useState<Edit | undefined>(keptEdit);
   const rights = useRights();
   const root = rights
     .readableWithin(prefix)
@@ -35,15 +31,6 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
     linkTo("keys", { prefix: start || undefined, key });
   const showFolder = ({ prefix: folder, start, end }: Scope) =>
     location.assign(linkTo("keys", { prefix: search || undefined, folder, start, end }));
-  const closeEditor = (savedKey?: string) => {
-    keepEdit(undefined);
-    setEdit(undefined);
-    if (savedKey !== undefined && edit?.version === null) location.assign(linkOf(savedKey));
-  };
-  // Back abandons an edit, which would otherwise stay open over another key. A new key stays as long as this page does.
-  useWindowEvent("popstate", () => {
-    if (edit?.version !== null || !location.hash.startsWith(linkTo("keys"))) closeEditor();
-  });
   return (
     <>
       <PageHead title="Keys">
@@ -52,7 +39,7 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
           Reload
         </Button>
         {newKey !== undefined && (
-          <Button writes shortcut="n" class="primary" onClick={() => setEdit(editOf(newKey, null))}>
+          <Button writes shortcut="n" class="primary" onClick={() => beginEdit(newKey, null)}>
             New key
           </Button>
         )}
@@ -74,14 +61,9 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
         {selected === undefined ? (
           <Overview asked={folder ?? { prefix }} linkOf={linkOf} />
         ) : (
-          <KeyDetails
-            key={`key ${selected}`}
-            name={selected}
-            edit={(version) => setEdit(editOf(selected, version))}
-          />
+          <KeyDetails key={`key ${selected}`} name={selected} />
         )}
       </div>
-      {edit && <KeyEditor begun={edit} close={closeEditor} />}
     </>
   );
 }

@@ -1,5 +1,6 @@
 /** Reads lists of keys. All pages of one list show the same revision. */
 
+import { queryOf, type Scope } from "../access/scope.ts";
 import type { Query } from "../api.ts";
 import { readKeys } from "./local-copy.tsx";
 
@@ -13,6 +14,10 @@ export interface Listing {
 
 /** The most rows that the server puts into a page. */
 export const rowsMax = 10_000;
+
+export async function countOf(scope: Scope): Promise<number> {
+  return (await readKeys<{ count: number }>("kv", { ...queryOf(scope), count: 1 })).count;
+}
 
 export async function* pagesOf(query: Query): AsyncGenerator<Listing, undefined> {
   for (let next = query; ; ) {

@@ -35,13 +35,30 @@ function plainFormsOf(value: Bytes) {
   return { forms, best: plainTextOf(value) === undefined ? "Hex" : "Text" };
 }
 
+interface NamedValue {
+  /** The key. */
+  readonly name: string;
+  readonly value: Bytes;
+}
+
+/** Names the file after the last part of the key. */
+function fileNameOf(key: string, isText: boolean): string {
+  const part = key.split("/").findLast(Boolean) ?? "";
+  const name =
+    part
+      .replace(/[^\p{L}\p{N}._-]+/gu, "-")
+      .slice(-100)
+      .replace(/^[.-]+|[.-]+$/g, "") || "value";
+  return /\.\w+$/.test(name) ? name : `${name}.${isText ? "txt" : "bin"}`;
+}
+
 /** The clipboard takes only text, and would end it at a zero byte. */
-function Exports({ value }: { value: Bytes }) {
+function Exports({ name, value }: NamedValue) {
   const text = useMemo(() => (value.includes(0) ? undefined : textOf(value)), [value]);
   return (
     <>
       {text !== undefined && <CopyButton text={text} />}
-      <Button class="quiet" onClick={() => download("value.bin", value)}>
+      <Button class="quiet" onClick={() => download(fileNameOf(name, text !== undefined), value)}>
         Download
       </Button>
     </>
@@ -49,14 +66,14 @@ function Exports({ value }: { value: Bytes }) {
 }
 
 /** The value of an opened key. While values are hidden, it is masked until the user asks for it. */
-export function KeyValue({ value }: { value: Bytes }) {
-  return useHidesValues() ? <MaskedValue value={value} /> : <ValueView value={value} />;
+export function KeyValue(props: NamedValue) {
+  return useHidesValues() ? <MaskedValue {...props} /> : <ValueView {...props} />;
 }
 
-function MaskedValue({ value }: { value: Bytes }) {
+function MaskedValue(props: NamedValue) {
   const [isShown, setShown] = useState(false);
   return (
-    <ValueView value={value} isMasked={!isShown}>
+    <ValueView {...props} isMasked={!isShown}>
       <Button class="quiet" onClick={() => setShown(!isShown)}>
         {isShown ? "Hide value" : "Show value"}
       </Button>
@@ -64,14 +81,13 @@ function MaskedValue({ value }: { value: Bytes }) {
   );
 }
 
-interface ValueProps extends Parent {
-  readonly value: Bytes;
+interface ValueProps extends Parent, NamedValue {
   readonly isMasked?: boolean;
   readonly revealed?: (showsSecrets: boolean) => void;
 }
 
 /** The children are further buttons. */
-export function ValueView({ value, isMasked, revealed, children }: ValueProps) {
+export function ValueView({ name, value, isMasked, revealed, children }: ValueProps) {
   // Another value is hidden again.
   const [asked, ask] = useState<Bytes>();
   const showsSecrets = asked === value;
@@ -102,7 +118,7 @@ export function ValueView({ value, isMasked, revealed, children }: ValueProps) {
           </Button>
         )}
         {children}
-        <Exports value={value} />
+        <Exports name={name} value={value} />
       </div>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the value. */}
       <pre tabIndex={0} class={form.toLowerCase()}>

@@ -1,7 +1,8 @@
 import { type ComponentChildren, type ComponentProps, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Answer, type Parent } from "./layout.tsx";
-import { reloadAll } from "./use-load.ts";
+import { useWindowEvent } from "./route.ts";
+import { useAction, useIsMounted } from "./use-action.ts";
 
 /** Whether the server takes writes over HTTP. The server enforces this; the page only disables its buttons. */
 export const MayWrite = createContext(false);
@@ -26,6 +27,7 @@ export function Field({ label, ...rest }: ComponentProps<"input"> & { label: str
   );
 }
 
+/** Nothing is preselected, so the user must choose. */
 export function Select({
   label,
   name,
@@ -39,7 +41,7 @@ export function Select({
     <label>
       {label}
       <select name={name} required>
-        {options.map((option) => (
+        {["", ...options].map((option) => (
           <option key={option}>{option}</option>
         ))}
       </select>
@@ -64,41 +66,44 @@ export function Choice<Option extends string>(props: {
   );
 }
 
-/** Runs one action at a time, keeps its error, and then reloads the page's data. */
-export function useAction() {
-  const [state, setState] = useState<{ isBusy?: true; error?: Error }>({});
-  const run = (action: () => Promise<unknown>) => {
-    if (state.isBusy) return;
-    setState({ isBusy: true });
-    void action()
-      .then(
-        () => setState({}),
-        (error) => setState({ error }),
-      )
-      .then(reloadAll);
-  };
-  return { isBusy: state.isBusy, error: state.error, run };
-}
-
 export type Submit = (field: (name: string) => string) => Promise<unknown>;
 
 interface FormProps extends Parent {
   readonly verb: string;
   readonly submit: Submit;
   readonly cancel?: () => void;
+  readonly cancelVerb?: string;
+  /** Runs after `submit` has succeeded, unless the user has left the form meanwhile. */
+  readonly done?: () => void;
   /** Buttons in place of the usual ones. The form cannot be sent while it has them, also not by a key. */
   readonly choices?: ComponentChildren;
 }
 
-export function Form({ verb, submit, cancel, choices, children }: FormProps) {
+const DialogTitle = createContext<string | undefined>(undefined);
+
+export function Form({ verb, submit, cancel, cancelVerb = "Cancel", done, choices, children }: FormProps) {
   const { run, error, isBusy } = useAction();
+  const isMounted = useIsMounted();
+  const title = useContext(DialogTitle);
+  const element = useRef<HTMLFormElement>(null);
+  // A button with a new meaning must not keep the focus: Space or Enter would confirm what the user has not read.
+  useLayoutEffect(() => {
+    const [form, focused] = [element.current!, document.activeElement];
+    if (title !== undefined && (focused instanceof HTMLButtonElement || !form.contains(focused)))
+      form.focus({ preventScroll: true });
+  }, [verb]);
   return (
     <form
+      ref={element}
+      tabIndex={-1}
       onSubmit={(event) => {
         event.preventDefault();
         if (choices) return;
         const fields = new FormData(event.currentTarget);
-        run(() => submit((name) => String(fields.get(name) ?? "")));
+        run(title ?? verb, async () => {
+          await submit((name) => String(fields.get(name) ?? ""));
+          if (isMounted()) done?.();
+        });
       }}
       onKeyDown={(event) => {
         // A held key must not send the form again: that would confirm a warning or a preview unseen.
@@ -116,7 +121,7 @@ export function Form({ verb, submit, cancel, choices, children }: FormProps) {
         </div>
       ) : (
         <div class="buttons">
-          {cancel && <Button onClick={cancel}>Cancel</Button>}
+          {cancel && <Button onClick={cancel}>{cancelVerb}</Button>}
           <Button type="submit" class="primary" aria-busy={isBusy}>
             {verb}
           </Button>
@@ -126,31 +131,50 @@ export function Form({ verb, submit, cancel, choices, children }: FormProps) {
   );
 }
 
+interface DialogProps extends Parent {
+  readonly title: string;
+  readonly close: () => void;
+  /** Whether only the dialog's own buttons close it, and neither Escape nor the Back gesture of a phone. */
+  readonly isPinned?: boolean;
+}
+
 /** A modal dialog. The browser keeps the focus inside, closes it on Escape, and then gives the focus back. */
-export function Dialog({ title, close, children }: Parent & { title: string; close: () => void }) {
+export function Dialog({ title, close, isPinned, children }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const dialog = element.current!;
     dialog.showModal();
+    // The browser would focus the first button, and Space would press it instead of scrolling.
+    const field = dialog.querySelector<HTMLElement>("input:not([type=checkbox]), select");
+    (field ?? dialog.querySelector("form") ?? dialog).focus();
     return () => dialog.close();
   }, []);
+  // Not all browsers know `closedby`.
+  useWindowEvent("keydown", (event) => {
+    if (isPinned && (event as KeyboardEvent).key === "Escape") event.preventDefault();
+  });
   return (
-    <dialog ref={element} aria-label={title} onCancel={close}>
+    <dialog
+      ref={element}
+      tabIndex={-1}
+      aria-label={title}
+      closedby={isPinned ? "none" : "closerequest"}
+      onCancel={close}
+    >
       <h2>{title}</h2>
-      {children}
+      <DialogTitle.Provider value={title}>{children}</DialogTitle.Provider>
     </dialog>
   );
 }
 
-/** A button for a change. It opens a dialog with the fields of the change, or with a warning. */
-export function ChangeButton({
-  label,
-  title,
-  verb = label,
-  submit,
-  children,
-  ...rest
-}: ButtonProps & { label: string; title: string; verb?: string; submit: Submit }) {
+type DialogButtonProps = Omit<ButtonProps, "children"> & {
+  readonly label: string;
+  readonly title: string;
+  readonly content: (close: () => void) => ComponentChildren;
+};
+
+/** A button that opens the dialog of a change. The state of `content` ends with the dialog. */
+export function DialogButton({ label, title, content, ...rest }: DialogButtonProps) {
   const [isOpen, setOpen] = useState(false);
   const close = () => setOpen(false);
   return (
@@ -160,13 +184,27 @@ export function ChangeButton({
       </Button>
       {isOpen && (
         <Dialog title={title} close={close}>
-          <Form verb={verb} cancel={close} submit={(field) => submit(field).then(close)}>
-            {children}
-          </Form>
+          {content(close)}
         </Dialog>
       )}
     </>
   );
+}
+
+/** A button for a change of one step. It opens a dialog with the fields of the change, or with a warning. */
+export function ChangeButton({
+  label,
+  verb = label,
+  submit,
+  children,
+  ...rest
+}: ButtonProps & { label: string; title: string; verb?: string; submit: Submit }) {
+  const content = (close: () => void) => (
+    <Form verb={verb} cancel={close} submit={submit} done={close}>
+      {children}
+    </Form>
+  );
+  return <DialogButton label={label} content={content} {...rest} />;
 }
 
 interface SearchProps {

@@ -16,9 +16,13 @@ export function useWindowEvent(name: string, listener: (event: Event) => void): 
   });
 }
 
-export function useRoute(): Route {
-  const [hash, setHash] = useState(location.hash);
-  useWindowEvent("hashchange", () => setHash(location.hash));
-  const [page = "", query] = hash.slice(1).split(/\?(.*)/);
+export function routeNow(): Route {
+  const [page = "", query] = location.hash.slice(1).split(/\?(.*)/);
   return { page, query: new URLSearchParams(query) };
+}
+
+export function useRoute(): Route {
+  const [route, setRoute] = useState(routeNow);
+  useWindowEvent("hashchange", () => setRoute(routeNow()));
+  return route;
 }

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { isDenial } from "../api.ts";
+import { isDenial, isOutage } from "../api.ts";
 import { useWaitingForData } from "./first-paint.ts";
 
 export interface Loaded<Data> {
@@ -25,6 +25,7 @@ export function noteClusterState(state: string): void {
 /**
  * Loads data at once, when `inputs` change, after `reloadAll`, and then `every` so many ms or after every change in the
  * cluster, until an answer `isFinal`. A hidden tab does not repeat. A late answer never replaces a newer one.
+ * A load that has failed in an outage also runs again when the cluster recovers.
  */
 export function useLoad<Data>(
   load: () => Promise<Data>,
@@ -37,6 +38,7 @@ export function useLoad<Data>(
   useLayoutEffect(() => {
     let newest = 0;
     let timer: number | undefined;
+    let lastError: Error | undefined;
     const repeat = (pauseMs: number, isDue = () => true) => {
       timer = setTimeout(
         () => (!document.hidden && isDue() ? run() : repeat(Math.min(pauseMs, followEveryMs), isDue)),
@@ -49,7 +51,11 @@ export function useLoad<Data>(
       const [startMs, state] = [performance.now(), clusterState];
       const show = (result: Loaded<Data>) => {
         if (own !== newest) return;
-        setLoaded((earlier) => ({ data: earlier?.data, ...result }));
+        lastError = result.error;
+        setLoaded((earlier) => {
+          const next = { data: earlier?.data, ...result };
+          return earlier && earlier.data === next.data && earlier.error === next.error ? earlier : next;
+        });
         // Each denied read would be a line in the audit log.
         if (every === undefined || isDenial(result.error)) return;
         if (result.data !== undefined && isFinal?.(result.data)) return;
@@ -62,12 +68,15 @@ export function useLoad<Data>(
         (error) => show({ error }),
       );
     };
+    const recover = (): void => void (isOutage(lastError) && run());
     run();
     addEventListener("reload", run);
+    addEventListener("recovery", recover);
     return () => {
       newest++;
       clearTimeout(timer);
       removeEventListener("reload", run);
+      removeEventListener("recovery", recover);
     };
   }, inputs);
   return loaded ?? {};

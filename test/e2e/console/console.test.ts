@@ -182,7 +182,9 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await client.put("many/late", "");
     await click("Delete all keys that start with many/");
     await see("132 keys", "dialog");
-    await save();
+    await send();
+    await see("Deleted 132 keys", "dialog");
+    await click("Close");
     await see("0 keys", "[aria-label='Selected prefix']");
     expect(await client.count({ prefix: "many" })).toBe(1);
   });
@@ -639,11 +641,13 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
       ['Revoke read prefix "orders/" from reader', {}],
       ["Grant a permission to reader", { Prefix: "config/" }],
       ["New user", { name: "ann", password, again: password }],
-      ["Grant a role to ann", {}],
     ] as const) {
       await click(button);
       await save(fields);
     }
+    await click("Grant a role to ann");
+    await page.selectOption("[name=role]", "reader");
+    await save();
     await see("annreader", "tr");
     await expectAccessible();
     // Leave the page first: it asks for /v1/auth every few seconds, and could take the one silent answer.

@@ -1,5 +1,5 @@
 import { expect } from "bun:test";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Locator, Page } from "playwright-core";
 import { fillLogin } from "./browser.ts";
 
 export const password = "a long password";
@@ -22,6 +22,13 @@ export class TeamTab {
     const tab = new TeamTab(await browser.newPage({ viewport: { width: 1280, height: 720 } }), url);
     await tab.go(hash);
     await tab.logIn(user);
+    return tab;
+  }
+
+  /** For a cluster without authentication. */
+  static async openAsAnybody(browser: Browser, url: string, hash: string): Promise<TeamTab> {
+    const tab = new TeamTab(await browser.newPage({ viewport: { width: 1280, height: 720 } }), url);
+    await tab.go(hash);
     return tab;
   }
 
@@ -48,8 +55,23 @@ export class TeamTab {
     });
   }
 
+  button(name: string): Locator {
+    return this.page.getByRole("button", { name, exact: true }).last();
+  }
+
   click(name: string): Promise<void> {
-    return this.page.getByRole("button", { name, exact: true }).last().click();
+    return this.button(name).click();
+  }
+
+  /** Opens the editor of the shown key, and waits until it has the focus. */
+  async edit(): Promise<void> {
+    await this.click("Edit");
+    await this.page.waitForSelector(".cm-focused");
+  }
+
+  async save(): Promise<void> {
+    await this.page.keyboard.press("Control+Enter");
+    await this.page.waitForSelector("dialog", { state: "detached" });
   }
 
   see(text: string | RegExp, within = "main"): Promise<void> {

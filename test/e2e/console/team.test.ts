@@ -130,7 +130,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await change("a guess");
     await tab.see("the present password is wrong", "dialog");
     await change(password);
-    await tab.see("Log in", "h1");
+    await tab.see("You have changed your password", ".login");
     const paula = cluster.client({ timeoutMs: 30_000, user: "paula", password: "another long password" });
     expect((await paula.auth.status()).user).toBe("paula");
   });
@@ -231,17 +231,19 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.see("Undid 26 keys", "dialog");
   });
 
-  test.each(["#cluster", "#keys?key=teams/shop/port"])("Back to %s abandons an edit", async (earlier) => {
-    await using tab = await open("alice", earlier);
-    await tab.go("#keys?key=teams/shop/db/password");
-    await tab.see("db/password", "[aria-label=Key] h2");
-    await tab.click("Edit");
-    await tab.page.fill("[aria-label=Value]", "abandoned");
-    await tab.page.goBack();
-    await tab.go("#keys?folder=teams/shop/");
-    await tab.see("port", ".folder td");
-    expect(await tab.page.locator("dialog").count()).toBe(0);
-  });
+  test.each(["#cluster", "#keys?key=teams/shop/port"])(
+    "Back to %s closes an editor without a change",
+    async (earlier) => {
+      await using tab = await open("alice", earlier);
+      await tab.go("#keys?key=teams/shop/db/password");
+      await tab.see("db/password", "[aria-label=Key] h2");
+      await tab.edit();
+      await tab.page.goBack();
+      await tab.go("#keys?folder=teams/shop/");
+      await tab.see("port", ".folder td");
+      expect(await tab.page.locator("dialog").count()).toBe(0);
+    },
+  );
 
   test("Back keeps the draft of a new key, which belongs to no selected key", async () => {
     await using tab = await open("alice", "#keys?folder=teams/shop/");
@@ -297,7 +299,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await using tab = await open("alice");
     await tab.click("Changes of the keys that start with teams/shop/");
     await tab.see("put", "dialog td");
-    expect(await tab.page.evaluate("document.activeElement.textContent")).toBe("Close");
+    expect(await tab.page.evaluate("document.activeElement.tagName")).toBe("DIALOG");
     await tab.click("Close");
     await tab.page.getByLabel("Hide values").uncheck();
     await tab.page.keyboard.press("n");
@@ -409,6 +411,20 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.logIn("eve");
     await tab.see("app", ".folder td");
     expect(await page.locator("dialog").count()).toBe(0);
+  });
+
+  test("the login page says why a login has ended, also after a reload of the page", async () => {
+    await addUser("ned", ["read", { prefix: "" }]);
+    await using tab = await open("ned");
+    await root.users.setPassword("ned", password);
+    await tab.see("has a new password", ".login");
+    await tab.logIn("ned");
+    await tab.click("Log out ned");
+    await tab.see("Log in", "h1");
+    expect(await tab.textsOf(".note")).toEqual([]);
+    await tab.page.evaluate(`sessionStorage.setItem("kvraft-token", "old")`);
+    await tab.page.reload();
+    await tab.see("very old, or from another cluster", ".login");
   });
 
   test("what the user types after the end of the login reaches no field and no shortcut", async () => {

@@ -27,6 +27,7 @@ export async function secureMachines() {
     return {
       ...machine,
       ...shell,
+      launcher: machine.launcher,
       /** Returns when the ports are open, or the start has failed. */
       start: (words = "kvraft.yml", program = "kvraft") =>
         shell.run(`: > log; ${program} server ${words} 2> log & server=$!

@@ -28,12 +28,14 @@ test("the JSON view changes only white space", () => {
   expect(indentedJson('{"a":12345678901234567891, "a":[{}," \\",:"]}')).toBe(
     '{\n  "a": 12345678901234567891,\n  "a": [\n    {},\n    " \\",:"\n  ]\n}',
   );
+  expect(indentedJson("\ufeff[1,\r\n2]")).toBe("\ufeff[\r\n  1,\r\n  2\r\n]");
   expect(indentedJson("{a}")).toBeUndefined();
 });
 
-test("the editor takes a value as text only if a text field keeps it", () => {
-  expect(["\ufeffa\n\t", "a\r\n", "\0"].map((text) => plainTextOf(utf8(text)))).toEqual([
+test("the editor takes a value as text only if it has no control character except tabs and line ends", () => {
+  expect(["\ufeffa\n\t", "a\r\n", "a\r", "\0"].map((text) => plainTextOf(utf8(text)))).toEqual([
     "\ufeffa\n\t",
+    "a\r\n",
     undefined,
     undefined,
   ]);
@@ -42,4 +44,5 @@ test("the editor takes a value as text only if a text field keeps it", () => {
 
 test("a preview does not cut a character", () => {
   expect(previewOf({ value: `a${"😀".repeat(50)}` })).toBe(`a${"😀".repeat(29)}…`);
+  expect(previewOf({ value: `${"é".repeat(59)}a\r\nb` })).toBe(`${"é".repeat(59)}a…`);
 });

@@ -8,6 +8,7 @@ import { changedLines } from "../../../web/keys/changed-lines.ts";
 test.each([
   ['{"a":1}', "JSON"],
   [" [1]", "JSON"],
+  ["\ufeff[1]", "JSON"],
   ["a: 1", "YAML"],
   ["a: &x [1]\r\nb: *x\r\n---\r\n- !Ref c\r\n---\r\n", "YAML"],
   ["5", undefined],
@@ -41,6 +42,7 @@ test("a comparison shows each kind of difference, and gives up on large ones", (
   expect(compared("a", "a")).toEqual([]);
   expect(compared(lines(9, ""), lines(10, ""))).toEqual(["…", " 6", " 7", " 8", "+9"]);
   expect(compared("a", "a\n")).toEqual([" a", "+"]);
+  expect(compared("\ufeffa\r\n", "a\n")).toEqual(["-<BOM>a␍", "+a", " "]);
   expect(compared("[1]", "[ 1]")).toEqual(["-[1]", "+[ 1]"]);
   expect(compared("a", "a\r")).toEqual([expect.stringContaining("61  "), expect.stringContaining("61 0d")]);
   expect(compared(lines(600, "a"), lines(600, "b"))).toBeUndefined();

@@ -1,0 +1,123 @@
+import { describe, expect, test } from "bun:test";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
+import { startWithHttp } from "../http-cluster.ts";
+import { chromiumPath } from "./browser.ts";
+import { OpenConsole } from "./open-console.ts";
+import type { TeamTab } from "./team-tab.ts";
+
+// Goal: if the answer to a write is lost, the console finds out the outcome, or says that it does not know.
+
+type Fault = "502" | "lost connection" | "429";
+
+/**
+ * Lets a proxy answer the next writes with `faults`. It passes on all but those that get 429. Returns a list that gets the
+ * idempotency key of each write.
+ */
+async function spoil(tab: TeamTab, ...faults: Fault[]): Promise<(string | undefined)[]> {
+  await tab.see("healthy", "header");
+  const keys: (string | undefined)[] = [];
+  await tab.page.unrouteAll();
+  await tab.page.route("**/v1/**", async (route) => {
+    const sent = route.request();
+    if (sent.method() === "GET") return route.continue();
+    const fault = faults[keys.push(sent.headers()["idempotency-key"]) - 1];
+    if (fault === undefined) return route.continue();
+    if (fault !== "429")
+      await fetch(sent.url(), { method: sent.method(), headers: sent.headers(), body: sent.postData() });
+    return fault === "lost connection" ? route.abort() : route.fulfill({ status: Number(fault) });
+  });
+  return keys;
+}
+
+const oneKey = (keys: unknown[], attempts: number) =>
+  expect(keys).toEqual(
+    Array(attempts).fill(expect.stringMatching(new RegExp(`^(?=[0-9a-f]{32}$)${keys[0]}`))),
+  );
+
+describe.skipIf(chromiumPath === null)("a write of the console whose answer is lost", () => {
+  const site = new OpenConsole();
+
+  test("is repeated with its key until kvraft says that it was saved", async () => {
+    await using tab = await site.edit("saved", "");
+    await tab.page.keyboard.type("new");
+    const keys = await spoil(tab, "502", "429", "lost connection");
+    await tab.save();
+    oneKey(keys, 4);
+    expect(await site.client.getRecord("saved")).toMatchObject({ valueText: "new", count: 2 });
+    await tab.see("new", "[aria-label=Key] pre");
+    await tab.click("Delete");
+    await tab.see("was deleted");
+    expect(keys[4]).not.toBeOneOf([keys[0], undefined]);
+  });
+
+  test("shows the conflict that the first attempt has met", async () => {
+    await using tab = await site.edit("conflict", "");
+    await site.client.put("conflict", "theirs");
+    const keys = await spoil(tab, "502");
+    await tab.click("Save");
+    await tab.see(/Nothing was written.*theirs/, "dialog");
+    oneKey(keys, 2);
+  });
+
+  test("gets its outcome also for a prefix, a lease and a role", async () => {
+    const lease = await site.client.leases.grant({ ttlMs: 600_000 });
+    await site.client.put("gone/a", "1");
+    await using tab = await site.open("#keys?folder=gone/");
+    let keys = await spoil(tab, "502");
+    for (const name of ["Delete all keys that start with gone/", "Delete", "Undo this deletion"])
+      await tab.click(name);
+    await tab.see("Brought back 1 of 1 key", "dialog");
+    expect(keys.pop()).toBeUndefined();
+    oneKey(keys, 2);
+    await tab.click("Close");
+    await site.client.roles.add("old");
+    for (const [hash, name] of [
+      ["#locks", `Revoke lease ${lease}`],
+      ["#users", "Delete role old"],
+    ]) {
+      await tab.go(hash);
+      keys = await spoil(tab, "lost connection");
+      await tab.click(name);
+      await tab.save();
+      oneKey(keys, 2);
+    }
+  });
+
+  test("may have been saved, if no repeat gets through", async () => {
+    await using tab = await site.edit("unknown", "");
+    await tab.page.clock.install();
+    const keys = await spoil(tab, "502", ...Array(100).fill("429"));
+    await tab.click("Save");
+    await until("a repeat", () => keys.length > 1);
+    await tab.page.clock.fastForward(30_000);
+    await tab.see(/may have been saved.*status 429/, "dialog [role=alert]");
+  });
+
+  test("may have been saved, if it has a password, and is sent once", async () => {
+    await using tab = await site.open("#users");
+    const keys = await spoil(tab, "502");
+    await tab.click("New user");
+    for (const name of ["name", "password", "again"]) await tab.page.fill(`[name=${name}]`, "long-enough");
+    await tab.click("Add");
+    await tab.see("may have been saved", "dialog [role=alert]");
+    expect(keys).toEqual([undefined]);
+  });
+
+  test.each(["502", "lost connection"] as const)(
+    "may have been saved after a %s below level 9",
+    async (fault) => {
+      await using cluster = new Cluster({ nodes: 1, settings: { levelMax: 8 } });
+      const [url] = await startWithHttp(cluster);
+      const client = cluster.client({ timeoutMs: 30_000 });
+      await client.put("key", "");
+      await using tab = await site.open("#keys?key=key", url);
+      await tab.edit();
+      await tab.page.keyboard.type("new");
+      const keys = await spoil(tab, fault);
+      await tab.click("Save");
+      await tab.see("may have been saved", "dialog [role=alert]");
+      expect([keys, await client.get("key")]).toEqual([[undefined], "new"]);
+    },
+  );
+});
