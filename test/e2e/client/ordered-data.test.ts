@@ -157,7 +157,7 @@ describe("bad input", () => {
       await cluster.cli(["put", key], { stdin: new Uint8Array(6 * 1024 * 1024) });
     const tooLarge = await txn("increment n\nget big1\nget big2\nget big3\n");
     expect([tooLarge.code, tooLarge.stdout]).toEqual([1, ""]);
-    expect(tooLarge.stderr).toContain("returns too many bytes");
+    expect(tooLarge.stderr).toContain("returns more than 16 MiB");
     expect(await cluster.cli(["get", "done", "n"])).toMatchObject({ stdout: "done\tyes\nn\t10\n" });
     expect(await cluster.cli(["delete", "--prefix", "many/"])).toMatchObject({
       stdout: `${keyCount}\n`,
