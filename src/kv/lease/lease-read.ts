@@ -56,6 +56,8 @@ export function leaseKeysRead(id = ""): RangeRead {
 /**
  * Encodes a lease as a `ListedLease`, with the time until it expires. `leaseMs` is the current time on the clock by which
  * leases expire.
+ *
+ * @internal Its parameter would draw the declarations of the whole store into the client's package.
  */
 export function encodeListedLease(
   output: ByteWriter,
