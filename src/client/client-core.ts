@@ -23,6 +23,7 @@ import { openChannels, publishConnection } from "./diagnostics.ts";
 import { KVError } from "./kv-error.ts";
 import { LeaderCalls } from "./leader/leader-calls.ts";
 import { LeaderSearch } from "./leader/leader-search.ts";
+import { SuccessorSearch } from "./leader/successor-search.ts";
 import { withLockCondition } from "./lock/while-held.ts";
 import { ReadWindow } from "./reads/read-window.ts";
 import { StaleReads } from "./reads/stale-read.ts";
@@ -90,6 +91,8 @@ export class ClientCore {
     this.search.guessesServers = options.guessesServers === true;
     this.search.onLeader = ({ address }) =>
       publishConnection({ type: "leader", address: formatAddress(address) });
+    const successors = new SuccessorSearch(this.scope, this.search);
+    this.search.onQuiet = (end) => successors.begin(end);
     this.delayWarning = new DelayWarning(env.clock, this.search);
     this.search.failsFast = options.failFast ?? false;
     const { clock, newName = uniqueName } = this.env;

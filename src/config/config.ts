@@ -121,6 +121,8 @@ export interface ServerConfig
   readonly rejoin?: { readonly perDay: number };
   readonly scrubEveryMs?: number;
   readonly timings: Timings;
+  /** Whether the configuration gives the heartbeat or an election timeout, even with its default value. */
+  readonly hasGivenTimings?: true;
   readonly limits: Limits;
   readonly history: History;
   readonly http?: HttpSettings;

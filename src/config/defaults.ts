@@ -42,6 +42,19 @@ export const shortTimings: Timings = {
   electionMaxMs: 600,
 };
 
+const earlyElection = { timeoutMs: 400, staggerMs: 50, lateMs: 300, waryMs: 3_600_000 };
+
+/** Returns the times of raft/early-election.ts. They suit only the default timings, and given timings are obeyed. */
+export function earlyElectionOf({
+  timings,
+  hasGivenTimings,
+}: Pick<ServerConfig, "timings" | "hasGivenTimings">): typeof earlyElection | undefined {
+  const names = ["tickMs", "heartbeatMs", "electionMinMs", "electionMaxMs"] as const;
+  return !hasGivenTimings && names.every((name) => timings[name] === defaultTimings[name])
+    ? earlyElection
+    : undefined;
+}
+
 /** Returns the setting `upgrade.finalizeAfter` in ms, or Infinity for `never`. */
 export function finalizeAfterMsOf({ upgrade }: Pick<ServerConfig, "upgrade">): number {
   const { finalizeAfterMs = defaultFinalizeAfterMs } = upgrade ?? {};

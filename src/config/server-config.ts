@@ -64,10 +64,12 @@ export function parseServerConfig(
   );
   checkSecure(file, values, areForPeers);
   const membership = readOptional(file, "membership");
+  const timings = file.mapping("timings");
   const sections = {
     backup: readBackup(file.mapping("backup")),
     standby: readStandby(file, ownAddresses(servers, me, ports)),
-    timings: readTimings(file.mapping("timings")),
+    timings: readTimings(timings),
+    hasGivenTimings: isTuned(timings) || undefined,
     limits: readLimits(file.mapping("limits"), ports.etcd?.requestBytes ?? 0, given.memoryBytes),
     history: { ...defaultHistory, ...readSection(file.mapping("history"), serverSettings.history.keys) },
     upgrade: readOptional(file, "upgrade"),
@@ -188,9 +190,16 @@ function otelWarnings({ otelVariables }: GivenSettings): string[] {
   ];
 }
 
+function isTuned(timings: Mapping): boolean {
+  return ["heartbeat", "electionMin", "electionMax"].some((key) => timings.has(key));
+}
+
 function readTimings(from: Mapping): Timings {
-  const isTuned = ["heartbeat", "electionMin", "electionMax"].some((key) => from.has(key));
-  const timings = readSection(from, serverSettings.timings.keys, isTuned ? shortTimings : defaultTimings);
+  const timings = readSection(
+    from,
+    serverSettings.timings.keys,
+    isTuned(from) ? shortTimings : defaultTimings,
+  );
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs } = timings;
   relate(from, "heartbeat", heartbeatMs, "at least", "tick", tickMs, 0);
   relate(from, "electionMin", electionMinMs, "more than", "heartbeat", heartbeatMs, 1);

@@ -164,7 +164,8 @@ const timings = {
   tick: { is: duration(1, 1000), preset: 10, about: "The unit in which the other timings are counted." },
   heartbeat: { is: duration(1, minute), preset: 100, about: "The time between two heartbeats of a leader." },
   electionMin: { is: duration(1, 10 * minute), preset: 1000,
-    about: "A follower campaigns when it has heard no leader for a random time from electionMin to electionMax." },
+    about: "A follower campaigns when it has heard no leader for a random time from electionMin to electionMax. " +
+      "Unless one of these two or the heartbeat is given, 400ms suffice while heartbeats have been punctual." },
   electionMax: { is: duration(1, 10 * minute), preset: 2000, about: "The longest election timeout." },
   diskStall: { is: duration(10, hour), preset: 5000,
     about: "A leader steps down if its disk hangs, or is much slower than those of a majority, for this long." },

@@ -42,6 +42,11 @@ export class ElectionTimer {
     return this.elapsed >= this.#timeout + this.#extraTicks;
   }
 
+  /** Whether this node has voted, or expects another node to campaign. */
+  get knowsCandidate(): boolean {
+    return this.#part !== "none";
+  }
+
   /** Whether this node has voted since the last reset. */
   get hasVoted(): boolean {
     return this.#part === "voter";

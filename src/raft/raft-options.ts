@@ -1,4 +1,5 @@
 import type { Bytes } from "../lib/bytes.ts";
+import type { EarlyElectionOptions } from "./early-election.ts";
 import type {
   Configuration,
   EntryId,
@@ -30,6 +31,8 @@ export interface RaftOptions {
   readonly heartbeatTicks: number;
   readonly electionTicksMin: number;
   readonly electionTicksMax: number;
+  /** Without this, each election waits for `electionTicksMin` at least. */
+  readonly earlyElection?: EarlyElectionOptions | undefined;
   /** A leader steps down when a write to its log takes at least this many ticks. */
   readonly diskStallTicks: number;
   readonly appendBytesMax: number;

@@ -28,6 +28,7 @@ import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { Ballot, hasPriority } from "./ballot.ts";
 import { Configurations, problemOfChange } from "./configurations.ts";
+import { EarlyElection } from "./early-election.ts";
 import { ElectionTimer } from "./election-timer.ts";
 import { acceptance, Follower, replyTo } from "./follower.ts";
 import { InflightWrite } from "./inflight-write.ts";
@@ -67,6 +68,9 @@ export class Raft {
   readonly #follower: Follower;
   readonly #outbox = new Outbox();
   readonly #timer: ElectionTimer;
+  readonly #early: EarlyElection;
+  /** Whether the last pre-vote began after the short timeout. The other followers then begin theirs moments later. */
+  #isEarlyCampaign = false;
   readonly #configurations: Configurations;
   #term: Term;
   #vote: NodeId | undefined;
@@ -98,6 +102,7 @@ export class Raft {
     this.#timer = new ElectionTimer(options.chance, options.electionTicksMin, options.electionTicksMax, () =>
       Math.min(this.#write.expectedTicks, options.diskStallTicks),
     );
+    this.#early = new EarlyElection(options.earlyElection, options.electionTicksMax);
     this.#configurations = new Configurations(options.applied, options.configuration);
     this.#term = options.hardState.term;
     this.#vote = options.hardState.vote;
@@ -120,8 +125,13 @@ export class Raft {
     this.#write.tick();
     this.#stalls.tick();
     this.#timer.elapsed++;
+    this.#early.tick();
     if (this.#leadership !== undefined) this.#tickLeader(this.#leadership);
     else if (this.#timer.hasRunOut) this.#preCampaign();
+    else if (this.#mayCampaignEarly) {
+      this.#preCampaign();
+      this.#isEarlyCampaign = true;
+    }
   }
 
   /**
@@ -155,6 +165,7 @@ export class Raft {
   /** Call after the process was suspended for `ticks` ticks. A leader steps down if a new one may have been elected. */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
+    if (this.#role === "leader") this.#early.paused(ticks);
     if (this.#role === "leader" && ticks >= this.#options.electionTicksMin && voterCount > 1)
       this.#becomeFollower(this.#term, undefined, `was paused for ${ticks} ticks`);
   }
@@ -168,6 +179,7 @@ export class Raft {
     if (message.to !== this.#options.id || message.from === message.to) return undefined;
     const problem = checkMessage(message, this.#receiver);
     if (problem !== undefined) return new InvalidMessage(problem);
+    this.#early.heard(message.from);
     if (message.term > this.#term && !this.#adoptTerm(message)) return undefined;
     const answer = message.term < this.#term && answerToLowerTerm(message, this.#to(message.from));
     if (answer) this.#outbox.send(answer);
@@ -221,6 +233,7 @@ export class Raft {
    * ticks instead of waiting for an election timeout.
    */
   reportGone(id: NodeId): void {
+    this.#early.forget(id);
     if (this.#role !== "follower" || this.#leader !== id) return;
     this.#goneLeader = id;
     this.#leader = undefined;
@@ -232,6 +245,7 @@ export class Raft {
    * known, a quorum may have become possible, so this node asks for pre-votes within a few ticks.
    */
   reportArrived(id: NodeId): void {
+    this.#early.forget(id);
     if (this.#leader !== undefined || this.#timer.hasVoted) return;
     const { configuration } = this;
     const mayHelp = id !== this.#options.id || voters(configuration).length === 1;
@@ -464,9 +478,15 @@ export class Raft {
     this.#hardStateChanged = true;
   }
 
+  get #mayCampaignEarly(): boolean {
+    if (this.#leader === undefined || this.#timer.knowsCandidate) return false;
+    return this.#early.isDue(this.#options.id, this.#timer.elapsed, this.configuration);
+  }
+
   /** Starts a pre-vote: asks the voters whether they would elect this node, without raising the term (thesis 9.6). */
   #preCampaign(): void {
     const { id } = this.#options;
+    this.#isEarlyCampaign = false;
     const mayLead = this.#configurations.mayLead(id) && this.#term < termMax && this.#stalls.mayLead;
     if (!mayLead && this.#role !== "candidate")
       return this.#becomeFollower(this.#term, undefined, "cannot lead");
@@ -501,6 +521,7 @@ export class Raft {
     assert(this.#vote === this.#options.id, "a leader voted for itself");
     this.#role = "leader";
     this.#leader = this.#options.id;
+    this.#early.led(this.#options.id, true);
     this.#goneLeader = undefined;
     this.#preVotes = undefined;
     this.#votes = undefined;
@@ -544,6 +565,8 @@ export class Raft {
         this.#countVote(message.from, true, true);
       return false;
     }
+    // The others have replaced a leader that works.
+    if (this.#role === "leader" && !this.isTransferring) this.#early.falseAlarm();
     const leader = isFromLeader(message) ? message.from : undefined;
     this.#becomeFollower(message.term, leader, `${message.kind} of a later term`);
     this.#timer.expectCandidate();
@@ -582,7 +605,8 @@ export class Raft {
   }
 
   #hearsLeader(): boolean {
-    return this.#leader !== undefined && this.#timer.elapsed < this.#options.electionTicksMin;
+    const earlyTicks = this.#role === "follower" ? this.#early.timeoutTicks : undefined;
+    return this.#leader !== undefined && this.#timer.elapsed < (earlyTicks ?? this.#options.electionTicksMin);
   }
 
   #requestVotes(term: Term, kind: Pick<RequestVote, "preVote" | "isTransfer">, only?: NodeId): void {
@@ -603,6 +627,13 @@ export class Raft {
       message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;
     const granted = mayVote && this.#log.isUpToDate(message.last);
     if (granted) this.#timer.expectCandidate();
+    // Between distant members, early campaigns always overlap. One of two must give way, or they would split the votes.
+    if (
+      granted &&
+      this.#isEarlyCampaign &&
+      !hasPriority({ from: this.#options.id, last: this.#log.last }, message)
+    )
+      this.#preVotes = undefined;
     this.#outbox.send({
       ...this.#to(message.from),
       term: granted ? message.term : this.#term,
@@ -613,9 +644,9 @@ export class Raft {
     // If this node is itself a pre-candidate, and has refused only because the sender's log is behind its own, start a new
     // pre-vote now instead of after the election timeout. The sender has no leader either, so it would vote for this node.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
-    // Repeat this node's pre-vote request: the sender ignored it if it had not yet noticed the leader's exit.
+    // Repeat this node's pre-vote request: the sender ignored it if it had not yet noticed the leader's exit or silence.
     else if (
-      this.#goneLeader !== undefined &&
+      (this.#goneLeader !== undefined || this.#isEarlyCampaign) &&
       message.term > this.#term &&
       this.#preVotes?.awaits(message.from)
     )
@@ -660,6 +691,7 @@ export class Raft {
     assert(this.#role !== "leader", "a term has one leader");
     assert(this.#leader === undefined || this.#leader === leader, "a term has one leader");
     if (this.#role !== "follower") this.#becomeFollower(this.#term, leader, "another node leads the term");
+    this.#early.led(leader, false);
     this.#leader = leader;
     this.#goneLeader = undefined;
     this.#votes = undefined;

@@ -1,4 +1,6 @@
+import { earlyElectionOf } from "../config/defaults.ts";
 import type { Prng } from "../env/prng.ts";
+import { tagLevel } from "../kv/feature-level.ts";
 import { isVoter } from "../raft/quorum.ts";
 import { Raft } from "../raft/raft.ts";
 import { decodeLogMembers } from "./datadir/data-directory.ts";
@@ -19,6 +21,7 @@ export function makeRaft(
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs, diskStallMs } = config.timings;
   const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
   const { hardState } = log.readRaftState();
+  const early = earlyElectionOf(config);
   return new Raft({
     id: identity.nodeId,
     hardState,
@@ -27,6 +30,14 @@ export function makeRaft(
     heartbeatTicks: ticks(heartbeatMs),
     electionTicksMin: ticks(electionMinMs),
     electionTicksMax: ticks(electionMaxMs),
+    earlyElection: early && {
+      // Below this level, each needless election would fail requests.
+      isAllowed: () => machine.featureLevel >= tagLevel,
+      timeoutTicks: ticks(early.timeoutMs),
+      staggerTicks: ticks(early.staggerMs),
+      lateTicks: ticks(early.lateMs),
+      waryTicks: ticks(early.waryMs),
+    },
     diskStallTicks: ticks(diskStallMs),
     appendBytesMax,
     windowBytesMax,

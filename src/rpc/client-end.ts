@@ -88,6 +88,12 @@ export class ClientEnd {
   /** Called when the connection has become silent: several checks in a row have found no sign of life from the peer. */
   onSilent: () => void = () => {};
   /**
+   * Called when calls wait, and a check has found no sign of life since the check before it.
+   *
+   * @internal
+   */
+  onQuiet: () => void = () => {};
+  /**
    * Called with undefined for each new connection, and with the reason for its end.
    *
    * @internal
@@ -240,6 +246,11 @@ export class ClientEnd {
   /** Whether a call would be sent at once: there is a connection, and its peer still seems to answer. */
   get isReady(): boolean {
     return this.#connection?.isOpen === true && !this.#connection.isSilent;
+  }
+
+  /** @internal */
+  get hasCalls(): boolean {
+    return this.#calls.size > 0;
   }
 
   /** @internal */
@@ -544,6 +555,7 @@ export class ClientEnd {
     if (connection === undefined || connection.isSilent || this.#closed !== undefined) return;
     if (this.#use === "resting") this.#silence.reset();
     const misses = this.#silence.check(connection.link.takeHeard());
+    if (misses > 0 && this.#calls.size > 0) this.onQuiet();
     const isWatched = misses > 0 || this.#calls.size > 0 || this.#options.keepConnected !== undefined;
     const isPatient = this.#hasLostTransfer && connection.isTransferring && !connection.hasTransferred;
     if (misses >= (isPatient ? patientChecks : silentChecks)) {

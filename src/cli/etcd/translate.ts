@@ -138,9 +138,10 @@ function bcryptCostOf(flags: GivenFlags): number {
 }
 
 /** etcd draws each timeout between the given one and its double. */
-function timingsOf(flags: GivenFlags): object {
-  const heartbeatMs = flags.whole("heartbeat-interval", 1) ?? 100;
-  const electionMs = flags.whole("election-timeout", 1) ?? 1000;
+function timingsOf(flags: GivenFlags): object | undefined {
+  const given = [flags.whole("heartbeat-interval", 1), flags.whole("election-timeout", 1)];
+  if (given.every((ms) => ms === undefined)) return undefined;
+  const [heartbeatMs = 100, electionMs = 1000] = given;
   if (electionMs < 5 * heartbeatMs || electionMs > 50_000)
     throw flags.wrong("election-timeout", `${5 * heartbeatMs} (five heartbeats) to 50000 milliseconds`);
   return {

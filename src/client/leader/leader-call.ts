@@ -93,6 +93,10 @@ export class LeaderCall<T> implements PendingCall {
     return this.#request.silentMs;
   }
 
+  get endsWithLeader(): boolean {
+    return this.silentMs === undefined;
+  }
+
   /** An attempt with `silentMs` waits for an event at the server, and not for a transfer. */
   get transferDeadlineAt(): number | undefined {
     return this.silentMs === undefined ? this.#deadlineMs : undefined;

@@ -56,6 +56,8 @@ export class LeaderSearch {
   guessesServers = false;
   /** Called when another server than before has answered as the leader. */
   onLeader: (end: ClientEnd) => void = () => {};
+  /** See `ClientEnd.onQuiet`. */
+  onQuiet: (end: ClientEnd) => void = () => {};
   #leader: ClientEnd | undefined;
   /** The most recent failure of a request to each server, for error messages. Cleared when a request succeeds. */
   readonly #failureByEnd = new Map<ClientEnd, Pick<Failure, "code" | "text">>();
@@ -146,6 +148,20 @@ export class LeaderSearch {
   /** Whether all servers belong to another cluster now, as after a restore. */
   get isClusterReplaced(): boolean {
     return this.expectedEnds.every((end) => end.isForeign);
+  }
+
+  get members(): readonly ClientEnd[] {
+    return this.#ends.slice(0, this.#memberCount);
+  }
+
+  /** Sends the next attempts to `leader`, without a pause. Returns false if the search has forgotten that server. */
+  moveTo(leader: ClientEnd): boolean {
+    if (!this.#ends.includes(leader)) return false;
+    this.#at = this.#ends.indexOf(leader);
+    this.#detour = undefined;
+    this.#leaderNamedBy = undefined;
+    this.#notBeforeMs = 0;
+    return true;
   }
 
   get current(): ClientEnd {
@@ -422,6 +438,7 @@ export class LeaderSearch {
    * all dead connections in parallel, so the client waits for one timeout instead of one per server.
    */
   #watch(end: ClientEnd): void {
+    end.onQuiet = () => this.onQuiet(end);
     end.onSilent = () => {
       for (const other of this.#ends) if (other !== end) other.check();
     };

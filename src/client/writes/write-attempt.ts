@@ -95,6 +95,10 @@ export class WriteAttempt implements PendingCall {
     return methodOf(this.asked.change);
   }
 
+  get endsWithLeader(): boolean {
+    return true;
+  }
+
   /** An abandoned write has no deadline, and must arrive for the sake of the later writes. */
   get transferDeadlineAt(): number {
     return this.asked.isAbandoned ? Number.POSITIVE_INFINITY : this.asked.deadlineMs;

@@ -114,6 +114,7 @@ logLevel: debug
       me: 0,
       servers: [{ host: "db1.example", port: 5001 }],
       dataDir: "/var/lib/kvraft",
+      hasGivenTimings: true,
       timings: {
         tickMs: 5,
         heartbeatMs: 100,

@@ -140,7 +140,7 @@ export const mutations: readonly (readonly [name: string, file: string, from: st
   [
     "no leader stickiness, pre-vote too",
     "raft.ts",
-    "return this.#leader !== undefined && this.#timer.elapsed < this.#options.electionTicksMin;",
+    "return this.#leader !== undefined && this.#timer.elapsed < (earlyTicks ?? this.#options.electionTicksMin);",
     "return false;",
   ],
   [

@@ -1,3 +1,5 @@
+import { defaultTimings } from "../../../../src/config/defaults.ts";
+import { minSupportedLevel } from "../../../../src/kv/feature-level.ts";
 import { assert } from "../../../../src/lib/assert.ts";
 import { GrpcConnection } from "../grpc-connection.ts";
 import type { Scene } from "../scene.ts";
@@ -5,7 +7,7 @@ import { etcdPort } from "../sim-etcd-client.ts";
 import { sendPut } from "../sim-http-client.ts";
 import type { SimMachine } from "../sim-machine.ts";
 import { SimProcess } from "../sim-process.ts";
-import { type Story, smallLimits } from "../story.ts";
+import { calmWeather, machines, type Story, smallLimits } from "../story.ts";
 
 /** The logs stay long, because a snapshot may hide the outcome of a write. */
 const world = { etcdClients: 1, limits: { ...smallLimits, logTailEntries: 100_000 } };
@@ -191,5 +193,85 @@ export const repeatsAfterRestarts: Story = {
     scene.elect(all[2]);
     for (const machine of all)
       assert(answerOf(machine) === first, `${machine.name} repeats the first answer`);
+  },
+};
+
+const untuned = { ...world, timings: defaultTimings };
+
+/** Pauses the leader, and returns whether a follower has begun a later term soon after. */
+function isReplacedInPause(scene: Scene, all: readonly SimMachine[], pauseMs: number): boolean {
+  const leader = all.find(({ isLeader }) => isLeader);
+  const { term } = scene.stateOf(leader);
+  leader.pause(pauseMs);
+  scene.wait(pauseMs + 1500);
+  scene.until("a member leads", () => all.some(({ isLeader }) => isLeader));
+  return all.some((each) => scene.stateOf(each).term > term);
+}
+
+export const silentLeader: Story = {
+  title: "with the default timings, no request waits 600 ms for a silent leader, however often that happens",
+  world: untuned,
+  script(scene, all) {
+    const [c1, c2] = scene.world.clients;
+    for (const [at, leader] of all.entries()) {
+      scene.elect(leader);
+      scene.get(c1);
+      const client = new PatientClient(scene, `p${at + 1}`, all[(at + 1) % all.length]);
+      scene.wait(30 + 70 * at);
+      leader.pause(2500);
+      const { nowMs } = scene.world.timeline;
+      client.put();
+      client.get();
+      for (const outcome of [scene.send(c1, "get"), scene.send(c2, "put")])
+        assert(outcome() === "ok", "a call of the library succeeds");
+      client.awaitAnswers();
+      const tookMs = scene.world.timeline.nowMs - nowMs;
+      assert(tookMs < 600, `the requests take less than 600 ms: found ${Math.round(tookMs)}`);
+      scene.wait(2500);
+    }
+  },
+};
+
+export const restlessLeaders: Story = {
+  title: "with the default timings, leaders that pause again and again cost one election",
+  world: untuned,
+  script(scene, all) {
+    scene.elect(all[0]);
+    assert(isReplacedInPause(scene, all, 700), "the first pause is taken for a failure");
+    for (let pauses = 0; pauses < 5; pauses++)
+      assert(!isReplacedInPause(scene, all, 700), "no election follows a false alarm");
+  },
+};
+
+export const lateHeartbeat: Story = {
+  title: "with the default timings, a late heartbeat brings the long election timeout back",
+  world: untuned,
+  script(scene, all) {
+    scene.elect(all[0]);
+    // Heartbeats are 100 ms apart, and this pause begins with one.
+    scene.see(/n1→n2 heartbeat term/);
+    assert(!isReplacedInPause(scene, all, 350), "a short pause causes no election");
+    assert(!isReplacedInPause(scene, all, 700), "no early election follows a late heartbeat");
+  },
+};
+
+export const silentDistantLeader: Story = {
+  title: "with the default timings, distant followers of a silent leader do not split their votes",
+  world: { ...untuned, weather: { ...calmWeather, latencyMsMin: 74, latencyMsMax: 76 } },
+  script(scene, [n1, n2, n3]) {
+    scene.elect(n1);
+    const { term } = scene.stateOf(n1);
+    n1.pause(3000);
+    scene.until("a successor leads", () => n2.isLeader || n3.isLeader, 1000);
+    assert(scene.stateOf(n2).term === term + 1, "one election is enough");
+  },
+};
+
+export const silentLeaderBeforeFinalization: Story = {
+  title: "below level 9, a pause of the leader causes no early election",
+  world: { timings: defaultTimings, machines: machines(3, { level: minSupportedLevel }) },
+  script(scene, all) {
+    scene.elect(all[0]);
+    assert(!isReplacedInPause(scene, all, 700), "the leader stays");
   },
 };
