@@ -1,12 +1,15 @@
 /**
  * 16 clients put through the JSON gateway of a follower, and wait for each answer. Each round has a new cluster of
- * three members with the default settings, of `kvraft etcd` or of etcd.
+ * three members with the default settings, of `kvraft etcd` or of etcd. Further rounds use the HTTP API and the library.
  *
  * @benchmark Failed requests and the longest request when the leader fails, compared with etcd (needs Go): ROUNDS=7,
  * ONLY=SIGKILL,SIGSTOP,SIGTERM
  */
+
+import { startWithHttp } from "../e2e/http-cluster.ts";
 import { binary } from "../support/processes/binary.ts";
-import { cleanUp } from "../support/processes/processes.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { atEnd, cleanUp } from "../support/processes/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { gatewayLeader } from "./gateway.ts";
@@ -18,76 +21,92 @@ const writers = 16;
 /** A leader that got SIGTERM still answers for a moment, so the first success does not end a round. */
 const observedMs = 600;
 const requestMsMax = 20_000;
+/** A member that has just started has other timeouts than one that has followed a leader for a while. */
+const settlingMs = 2000;
 
 interface Round {
   failed: number;
   longestMs: number;
 }
 
-async function put(url: string): Promise<boolean> {
-  try {
-    const signal = AbortSignal.timeout(requestMsMax);
-    const response = await fetch(`${url}/v3/kv/put`, { method: "POST", body: '{"key":"YQ=="}', signal });
-    await response.text();
-    return response.ok;
-  } catch {
-    return false;
-  }
+/** Where the clients put, and the process of the leader. */
+interface Target {
+  readonly put: () => Promise<unknown>;
+  readonly pid: number;
 }
 
-async function measure(command: string[] | undefined, signal: string): Promise<Round> {
+async function send(url: string, method: string): Promise<void> {
+  const response = await fetch(url, {
+    method,
+    body: '{"key":"YQ=="}',
+    signal: AbortSignal.timeout(requestMsMax),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
+}
+
+async function startGateway(command?: string[]): Promise<Target> {
   const { urls, pids } = await startEtcdCluster(3, command);
   await gatewayLeader(urls);
-  // A member that has just started has other timeouts than one that has followed a leader for a while.
-  await Bun.sleep(2000);
+  await Bun.sleep(settlingMs);
   const leader = await gatewayLeader(urls);
+  return { put: () => send(`${urls[(leader + 1) % urls.length]}/v3/kv/put`, "POST"), pid: pids[leader] };
+}
+
+async function startOwn(isHttp: boolean): Promise<Target> {
+  const cluster = new Cluster({ timings: {} });
+  const urls = await startWithHttp(cluster);
+  await Bun.sleep(settlingMs);
+  const [leader, client] = [await cluster.awaitLeader(), cluster.client()];
+  atEnd(() => client.close());
+  const url = `${urls[(leader + 1) % urls.length]}/v1/kv/a`;
+  return { put: () => (isHttp ? send(url, "PUT") : client.put("a", "")), pid: cluster.servers[leader].pid };
+}
+
+const targets = {
+  etcd: () => startGateway(),
+  "kvraft, etcd's API": () => startGateway([binary, "etcd"]),
+  "kvraft, HTTP": () => startOwn(true),
+  "kvraft, library": () => startOwn(false),
+};
+
+async function measure({ put, pid }: Target, signal: string): Promise<Round> {
   const round = { failed: 0, longestMs: 0 };
   let untilMs = Infinity;
   const running = Array.from({ length: writers }, async () => {
     while (performance.now() < untilMs) {
       const beganMs = performance.now();
-      if (!(await put(urls[(leader + 1) % urls.length]))) round.failed++;
+      await put().catch(() => round.failed++);
       if (untilMs < Infinity) round.longestMs = Math.max(round.longestMs, performance.now() - beganMs);
     }
   });
   await Bun.sleep(500);
-  process.kill(pids[leader], signal);
+  process.kill(pid, signal);
   untilMs = performance.now() + observedMs;
   await Promise.all(running);
   await cleanUp();
   return round;
 }
 
-const failedIn = (rounds: Round[]): number => rounds.reduce((sum, { failed }) => sum + failed, 0);
-const longestOf = (rounds: Round[]): number[] => rounds.map(({ longestMs }) => longestMs);
-
 await runBenchmark(async () => {
   const rows = [];
   for (const signal of namesOption("ONLY", ["SIGKILL", "SIGSTOP", "SIGTERM"])) {
-    const [ours, theirs]: Round[][] = [[], []];
-    for (let round = 0; round < numberOption("ROUNDS", 7); round++) {
-      ours.push(await measure([binary, "etcd"], signal));
-      theirs.push(await measure(undefined, signal));
+    const rounds = new Map<string, Round[]>(Object.keys(targets).map((name) => [name, []]));
+    for (let round = 0; round < numberOption("ROUNDS", 7); round++)
+      for (const [name, start] of Object.entries(targets))
+        rounds.get(name).push(await measure(await start(), signal));
+    const longestOf = (name: string): number[] => rounds.get(name).map(({ longestMs }) => longestMs);
+    for (const [name, all] of rounds) {
+      const failed = all.reduce((sum, round) => sum + round.failed, 0);
+      rows.push([
+        signal,
+        name,
+        failed,
+        withSpread(longestOf(name)),
+        median(longestOf("etcd")) / median(longestOf(name)),
+      ]);
     }
-    const longest = [ours, theirs].map(longestOf);
-    rows.push([
-      signal,
-      failedIn(ours),
-      failedIn(theirs),
-      ...longest.map((each) => withSpread(each)),
-      median(longest[1]) / median(longest[0]),
-    ]);
   }
   console.log("The failed puts of all rounds, and the longest put of a round in ms.\n");
-  printTable(
-    [
-      "the leader gets",
-      "kvraft: failed",
-      "etcd: failed",
-      "kvraft: longest",
-      "etcd: longest",
-      "etcd / kvraft",
-    ],
-    rows,
-  );
+  printTable(["the leader gets", "system", "failed", "longest", "etcd / this"], rows);
 });

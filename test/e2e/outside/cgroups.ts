@@ -51,6 +51,12 @@ export class LimitedCluster extends Cluster {
     writeFileSync(join(this.#groups[index]!, files.limit), `${mebibytes * 2 ** 20}`);
   }
 
+  /** Gives each member this share of one core, in periods of 100 ms, as Kubernetes does. */
+  limitProcessors(share: number): void {
+    const [file, quota] = [isV1 ? "cpu.cfs_quota_us" : "cpu.max", Math.round(share * 100_000)];
+    for (const name of this.#names) writeFileSync(join(parents.at(-1)!, name, file), `${quota}`);
+  }
+
   /** How many processes of each member the kernel has killed. */
   get kills(): number[] {
     return this.#groups.map((group) =>

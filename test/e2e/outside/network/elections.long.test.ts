@@ -13,8 +13,17 @@ import { givesWay, type Member, startCluster, within } from "./members.ts";
 afterAll(cleanUp);
 
 const seconds = 20;
-const load = (member: Member, ...flags: string[]) =>
-  member.command(["bench", "--seconds", `${seconds}`, "--key-count", "100", ...flags]);
+const load = async (member: Member, ...flags: string[]) => {
+  const { status } = await member.command([
+    "bench",
+    "--seconds",
+    `${seconds}`,
+    "--key-count",
+    "100",
+    ...flags,
+  ]);
+  return status === 0 ? "no request fails" : "requests fail";
+};
 const lightLoad = (member: Member) => load(member, "--rate", "100");
 const limit = ({ machine }: Member, rate: string) =>
   shell(machine.launcher, `tc qdisc add dev eth0 root tbf rate ${rate} burst 16k latency 100ms`);
@@ -26,7 +35,7 @@ const situations = {
       await using busy = new AsyncDisposableStack();
       for (let core = 0; core < navigator.hardwareConcurrency; core++)
         busy.use(background(["bash", "-c", `while ((SECONDS < ${2 * seconds})); do :; done`]));
-      await load(leader, "--clients", "1000");
+      return await load(leader, "--clients", "1000");
     },
   },
   "values of 8 MiB on a link of 10 Mbit/s": {
@@ -42,7 +51,19 @@ const situations = {
   "small entries on a link of 200 kbit/s": {
     async act([leader]) {
       await limit(leader, "200kbit");
-      await load(leader);
+      return load(leader);
+    },
+  },
+  "a loss of 10 % between all members": {
+    async act(members) {
+      const machines = members.map(({ machine }) => machine);
+      for (const machine of machines)
+        await begin(
+          { fault: "heavy loss", direction: "out" },
+          machine,
+          machines.filter((other) => other !== machine),
+        );
+      return lightLoad(members[0]);
     },
   },
   "a leader that can only accept connections": {
@@ -53,22 +74,22 @@ const situations = {
         followers.map(({ machine }) => machine),
       );
       await shell(leader.machine.launcher, `ss -K not dst ${leader.machine.address} and dport = 5001 2>&1`);
-      await lightLoad(leader);
+      return lightLoad(leader);
     },
   },
-  "two members": { count: 2, act: async ([leader]) => void (await load(leader)) },
+  "two members": { count: 2, act: ([leader]) => load(leader) },
   "slow disks at the followers": {
     envOf: ({ directory }) => ({ KVRAFT_TEST_SLOW: join(directory, "slow") }),
     async act([leader, ...followers]) {
       for (const follower of followers) touch(follower, "slow");
-      await lightLoad(leader);
+      return lightLoad(leader);
     },
   },
   "hanging disks at the followers": {
     envOf: ({ directory }) => ({ KVRAFT_TEST_HANGS: directory }),
     async act([leader, ...followers]) {
       for (const follower of followers) touch(follower, "log");
-      await lightLoad(leader);
+      return lightLoad(leader);
     },
   },
   "full disks at the followers": {
@@ -77,7 +98,7 @@ const situations = {
     async act([leader, ...followers]) {
       for (const { machine } of followers)
         await shell(machine.launcher, "cat /dev/zero > data/filler || true");
-      await load(leader, "--rate", "50", "--value-size", "64KiB");
+      return load(leader, "--rate", "50", "--value-size", "64KiB");
     },
   },
 };

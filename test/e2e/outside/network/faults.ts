@@ -56,6 +56,7 @@ const rules = {
   "jumbo hole": "ip length > 8900",
   refused: "tcp flags & (syn | ack) == syn",
   loss: "ether type ip numgen random mod 100 < 5",
+  "heavy loss": "ether type ip numgen random mod 100 < 10",
   throttle: "ether type ip limit rate over 15 kbytes/second",
 };
 
