@@ -135,14 +135,15 @@ export class Ticker {
   #tick(): void {
     if (this.#isStopped) return;
     const { clock, tickMs, restTicks, expectsHeartbeats, tick } = this.#options;
-    const isBusy = this.#options.isBusy();
+    const silentTicks = Math.floor((clock.monotonicMs() - this.#heardAtMs) / tickMs);
+    const isSilence = silentTicks > restTicks + lateTicksMax && expectsHeartbeats();
+    // A follower's work has come with the leader's messages, so it is as old as the silence, and gets all its ticks.
+    const isBusy = !isSilence && this.#options.isBusy();
     if (isBusy && this.#postponedTicks !== undefined) this.#idleTicks = 0;
     // Run only one tick if work arrived during the sleep, or that work would seem to have taken the whole sleep.
     let dueTicks = this.#idleTicks === 0 ? 1 : this.#stride + (this.#postponedTicks ?? 0);
-    const silentTicks = Math.floor((clock.monotonicMs() - this.#heardAtMs) / tickMs);
     if (this.#awaitsHeartbeat) dueTicks = Math.max(1, Math.min(dueTicks, silentTicks));
-    const isSilence = silentTicks > restTicks + lateTicksMax && expectsHeartbeats();
-    if (isSilence && !isBusy && this.#stride === 1) dueTicks += this.#takeLateTicks();
+    if (isSilence && this.#stride === 1) dueTicks += this.#takeLateTicks();
     const count = isBusy ? 1 : dueTicks;
     this.#postponedTicks = isBusy ? dueTicks - count : undefined;
     this.#idleTicks += count;

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/ticker.ts",
-      from: "const isBusy = this.#options.isBusy();",
+      from: "const isBusy = !isSilence && this.#options.isBusy();",
       to: "const isBusy = false;",
     },
   ],
