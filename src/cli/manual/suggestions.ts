@@ -28,7 +28,7 @@ export const destructiveCommands: ReadonlySet<string> = new Set([
 ]);
 
 const needsNoDefragmentation =
-  'kvraft frees disk space by itself; "du" shows what takes the space, and etcdctl defrag works on the etcd port';
+  'kvraft frees disk space by itself; "du" shows what takes the space, and "compact --purge" frees it at once';
 
 /** Commands of other tools that have no counterpart. */
 const foreignAdvice: ReadonlyMap<string, string> = new Map([

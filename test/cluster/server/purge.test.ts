@@ -68,6 +68,9 @@ test("a purge under load clears the running members, names the one that is down,
   const stage = await Stage.planted();
   const down = stage.follower;
   await down.stop();
+  // The leader would keep these entries for the member that is down.
+  await stage.wait(stage.admin.put("password", secret));
+  await stage.wait(stage.admin.delete("password"));
   let [isDone, writes] = [false, 0];
   const client = stage.client();
   const load = (async () => {

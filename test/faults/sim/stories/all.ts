@@ -4,6 +4,7 @@ import * as failovers from "./failovers.ts";
 import * as leaders from "./leaders.ts";
 import * as members from "./members.ts";
 import * as networks from "./networks.ts";
+import * as purges from "./purges.ts";
 import * as rejoins from "./rejoins.ts";
 import * as snapshots from "./snapshots.ts";
 
@@ -14,6 +15,7 @@ export const stories = {
   ...leaders,
   ...members,
   ...networks,
+  ...purges,
   ...rejoins,
   ...snapshots,
 };
