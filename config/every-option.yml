@@ -222,7 +222,8 @@ servers: ["127.0.0.1:5001"]
 #   tick: 10ms
 ##   The time between two heartbeats of a leader.
 #   heartbeat: 100ms
-##   A follower campaigns when it has heard no leader for a random time from electionMin to electionMax.
+##   A follower campaigns when it has heard no leader for a random time from electionMin to electionMax. Unless one of
+##   these two or the heartbeat is given, 400ms suffice while heartbeats have been punctual.
 #   electionMin: 1s
 ##   The longest election timeout.
 #   electionMax: 2s
