@@ -56,7 +56,7 @@ describe("with -o json", () => {
 
   test("the warnings of init and of a check of the configuration are JSON, too", async () => {
     const world = new World();
-    const made = await world.run("init", "-", "--servers", "a,b", "--me", "a", "-o", "json");
+    const made = await world.run("init", "-", "--servers", "a,b", "--me", "a", "--insecure", "-o", "json");
     world.files.set("two.yml", toUtf8(objectsIn(made.out)[0].text));
     const checked = await world.run("server", "--check-config", "two.yml", "-o", "json");
     for (const { err } of [made, checked])
