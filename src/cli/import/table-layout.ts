@@ -64,7 +64,11 @@ export async function csvLayoutOf(lines: readonly string[], reading: Reading): P
         `the line is above the header in line ${layout.titleLines + 1}, but may be a row; move the header to the top, or ` +
           "give --allow titles to leave the line out",
       );
-    if (cells === 1 && !layout.hasHeader) reading.warn(at + 1, "left out as a title above the table");
+    if (cells === 1 && !layout.hasHeader)
+      throw new MalformedLine(
+        at + 1,
+        "the line is above the table, but may be a row; give it two columns, or give --allow titles to leave it out",
+      );
   }
   return layout;
 }

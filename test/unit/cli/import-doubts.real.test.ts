@@ -96,6 +96,13 @@ const doubts: [string, string, Record<string, Stored>, ...string[]][] = [
     { "--quotes": { a: "x\\ny", b: "0" } },
     "--no-header",
   ],
+  ["b\na,1\n", "line 1: the line is above the table", { "--allow titles": one }, "--no-header"],
+  [
+    "b;0\na,1\nc,1\n",
+    "line 1: the line is above the table",
+    { "--allow titles": { ...one, c: "1" } },
+    "--no-header",
+  ],
   ["b,0\nkey,value\na,1\n", "line 1: the line is above the header", { "--allow titles": one }],
   [
     "a=http\\://b\n",
