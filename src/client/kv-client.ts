@@ -54,6 +54,7 @@ import { type PurgedMember, type PurgeOptions, type PurgeReport, runPurge } from
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { statusFromHere } from "./cluster/status-from-here.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
+import type { CollectionKey } from "./collection/array-key.ts";
 import { Collection } from "./collection/collection.ts";
 import type { StandardSchema } from "./collection/schema.ts";
 import { getClientEnds } from "./configured-ends.ts";
@@ -140,6 +141,7 @@ export type {
   Verification,
   VerifyOptions,
 } from "./cluster/standby-control.ts";
+export type { ArrayKey, CollectionKey, CollectionRange } from "./collection/array-key.ts";
 export type {
   CollectionCache,
   CollectionCacheOptions,
@@ -148,6 +150,12 @@ export type {
 } from "./collection/collection-cache.ts";
 export type { ReplaceOption } from "./collection/collection-codec.ts";
 export type { CollectionEntry } from "./collection/collection-entry.ts";
+export type {
+  CollectionScanOptions,
+  CollectionWatch,
+  CollectionWatchEvent,
+  CollectionWatchOptions,
+} from "./collection/collection-reads.ts";
 export type { ConnectionEvent, TracedCall } from "./diagnostics.ts";
 export type { KVErrorCode, Outcome, ValueIssue } from "./kv-error.ts";
 export type { ChangedKey, ChangesOptions, RevisionChanges } from "./reads/changes.ts";
@@ -427,7 +435,7 @@ export class KVClient extends KeyClient implements KeySpace {
    * await flags.put("checkout", { percent: 10 });
    */
   collection<Value = unknown, Input = Value>(
-    prefix: string,
+    prefix: CollectionKey,
     schema?: StandardSchema<Input, Value> | PrefixOptions,
     options?: PrefixOptions,
   ): Collection<Value, Input> {

@@ -11,6 +11,7 @@ import type {
   RenameOptions,
   WriteOptions,
 } from "./call-options.ts";
+import type { CollectionKey } from "./collection/array-key.ts";
 import { Collection } from "./collection/collection.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import type { StandardSchema } from "./collection/schema.ts";
@@ -36,6 +37,7 @@ import type { RegisterOptions, Registration } from "./registration/registration.
 import type { TransactFunction, TransactOptions } from "./transact/transact-call.ts";
 import type { FollowUpdate } from "./watch/follow.ts";
 import { type CacheOptions, KeyCache } from "./watch/key-cache.ts";
+import { mapped, mappedWatch } from "./watch/mapped.ts";
 import type { Watch } from "./watch/open-watch.ts";
 import { WatchEvent, type WatchUpdate } from "./watch/watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch/watch-options.ts";
@@ -84,7 +86,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   collection<Value = unknown, Input = Value>(
-    prefix: string,
+    prefix: CollectionKey,
     schema?: StandardSchema<Input, Value> | PrefixOptions,
     options?: PrefixOptions,
   ): Collection<Value, Input> {
@@ -231,7 +233,9 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   scan(options: ScanOptions = {}): Scan<ScannedRecord> {
-    return Scan.map(this.#client.scan(this.#range(options)), (record) => this.#record(record)!);
+    const range = this.#range(options);
+    const whole = range.after === undefined ? range : { ...range, after: this.#key(range.after) };
+    return Scan.map(this.#client.scan(whole), (record) => this.#record(record)!);
   }
 
   versions(key: GivenBytes, options: VersionsOptions = {}): Scan<KeyVersion> {
@@ -280,14 +284,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   watch(options: WatchOptions = {}): Watch {
-    const watch = this.#client.watch(this.#watched(options));
-    return {
-      ...mapped(watch, (update) => this.#update(update)),
-      started: watch.started,
-      requestProgress: () => watch.requestProgress(),
-      close: () => watch.close(),
-      [Symbol.dispose]: () => watch.close(),
-    };
+    return mappedWatch(this.#client.watch(this.#watched(options)), (update) => this.#update(update));
   }
 
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
@@ -351,20 +348,4 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     );
     return { ...update, events };
   }
-}
-
-/** Unlike a generator, this passes `return` on at once, also while `next` waits. */
-function mapped<From, To>(source: AsyncIterable<From>, change: (item: From) => To): AsyncIterable<To> {
-  return {
-    [Symbol.asyncIterator]: () => {
-      const items = source[Symbol.asyncIterator]();
-      return {
-        next: async () => {
-          const next = await items.next();
-          return next.done ? next : { done: false, value: change(next.value) };
-        },
-        return: async () => (await items.return?.()) ?? { done: true, value: undefined },
-      } as AsyncIterator<To>;
-    },
-  };
 }

@@ -1,6 +1,8 @@
+import { rangeAfter } from "../../client/arguments/given-range.ts";
 import { PrefixScan } from "../../client/reads/prefix-scan.ts";
 import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
-import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfPrefix, rangeWithin } from "../../kv/key-range.ts";
+import { type Bytes, compareBytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { prefixAtDepth } from "../../lib/key-separators.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { CallOf } from "../context.ts";
@@ -31,6 +33,12 @@ export const listCommand = defineCommand({
   keyArguments: 1,
   flags: [
     ...rangeFlags,
+    {
+      name: "after",
+      value: "KEY",
+      summary: "continue a list after this key, also with --reverse",
+      takesBytes: true,
+    },
     { name: "keys", summary: "print only the keys" },
     { name: "null", short: "0", summary: "end each key and value with a zero byte, and quote nothing" },
     { name: "count", summary: "print only how many keys there are" },
@@ -62,6 +70,7 @@ export const listCommand = defineCommand({
   examples: [
     "kvraft list",
     "kvraft list user/ --keys --limit 10",
+    "kvraft list user/ --limit 10 --after user/ada",
     "kvraft list --start 2026-01 --end 2026-02 --reverse",
     "kvraft list user/ --count",
     "kvraft list --depth 1",
@@ -132,9 +141,25 @@ function prefixRuleOf(call: ListCall): ((key: Bytes) => Bytes | undefined) | und
   return depth === undefined ? undefined : (key) => prefixAtDepth(key, prefixBytes, separator, depth);
 }
 
+function listedRangeOf(call: ListCall): KeyRange {
+  const range = rangeOfFlags(call, listCommand, prefixOf(call));
+  const [after, isReverse] = [bytesFlag(call, "after"), call.flags.has("reverse")];
+  if (after === undefined) return range;
+  // This would match no key, and usually comes from an unset shell variable.
+  if (isReverse && after.length === 0)
+    throw usageError("--after is empty; leave it out to begin with the last key", listCommand);
+  const { start, end } = rangeAfter(range, after, isReverse);
+  // With --depth, the line of a prefix stands for all keys below it.
+  const printed = isReverse ? undefined : prefixRuleOf(call)?.(after);
+  if (printed === undefined) return rangeWithin(undefined, start, end);
+  const next = rangeOfPrefix(printed).end;
+  return next === undefined
+    ? { start, end: start }
+    : rangeWithin(undefined, compareBytes(next, start) > 0 ? next : start, end);
+}
+
 function optionsOf(call: ListCall) {
   const { flags } = call;
-  const prefix = prefixOf(call);
   const useless = (["keys", "reverse", "limit", "depth", "null"] as const).find((name) => flags.has(name));
   if (flags.has("count") && useless !== undefined)
     throw usageError(`--count prints only a number; leave out --${useless}`, listCommand);
@@ -143,7 +168,7 @@ function optionsOf(call: ListCall) {
   const limit = numberFlag(call, "limit", listCommand);
   const revision = numberFlag(call, "revision", listCommand);
   return {
-    ...rangeOptions(rangeOfFlags(call, listCommand, prefix)),
+    ...rangeOptions(listedRangeOf(call)),
     keysOnly: flags.has("keys"),
     reverse: flags.has("reverse"),
     ...(limit === undefined ? {} : { limit }),

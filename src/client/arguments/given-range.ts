@@ -1,5 +1,5 @@
 import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
-import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes, successorOf } from "../../lib/bytes.ts";
 import { bytesOf, type GivenBytes, isArrayBuffer, keepBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
 import { checkOptions, optionsOf } from "./unknown-options.ts";
@@ -36,6 +36,20 @@ export function rangeOf(given: GivenRange): KeyRange {
     start: start !== undefined && compareBytes(start, all.start) > 0 ? start : all.start,
     end: end !== undefined && (all.end === undefined || compareBytes(end, all.end) < 0) ? end : all.end,
   };
+}
+
+/** Like `rangeOf`, with the option `after` of a scan. */
+export function rangeToScan(
+  given: GivenRange & { readonly after?: GivenBytes | undefined; readonly reverse?: boolean },
+): KeyRange {
+  const range = rangeOf(given);
+  return given.after === undefined ? range : rangeAfter(range, keyOf(given.after), given.reverse === true);
+}
+
+/** Returns the part of `range` that a scan in this direction reaches after `key`. */
+export function rangeAfter({ start, end }: KeyRange, key: Bytes, isReverse: boolean): KeyRange {
+  if (isReverse) return { start, end: end !== undefined && compareBytes(end, key) < 0 ? end : key };
+  return { start: compareBytes(key, start) < 0 ? start : successorOf(key), end };
 }
 
 /** Distinguishes a range argument from a key argument: true for any object that is neither bytes nor an array. */

@@ -67,6 +67,11 @@ const range = trap(
   ["prefix", "start", "end"],
   "the range has prefix, start (included) and end (excluded)",
 );
+const paging = trap(
+  /^(cursor|offset|skip|startafter)$/,
+  ["after"],
+  "use after, with the last key of the previous page",
+);
 const oneKey = {
   ...trap(/^(prefix|recurse|recursive)$/, [], "use scan({prefix}) or deleteRange({prefix})"),
   isSwitch: true,
@@ -153,7 +158,14 @@ export const optionsOf = {
     oneKey,
   ),
   count: knows([...read, ...bounds, ...stale], revision, range),
-  scan: knows([...scan, ...stale], revision, range, limit, trap(orderNames, ["reverse"], "use reverse")),
+  scan: knows(
+    [...scan, ...stale, "after"],
+    revision,
+    paging,
+    range,
+    limit,
+    trap(orderNames, ["reverse"], "use reverse"),
+  ),
   versions: knows([...read, "limit", "authors"], revision, limit),
   changes: knows(
     [...read, ...bounds, "since", "limit", "maxKeys"],
@@ -230,8 +242,9 @@ export const optionsOf = {
   transactGet: knows([], oneRevision, oneKey),
   transactCount: knows(bounds, oneRevision, range),
   transactScan: knows(
-    [...bounds, "reverse", "limit", "keysOnly"],
+    [...bounds, "after", "reverse", "limit", "keysOnly"],
     oneRevision,
+    paging,
     range,
     limit,
     trap(orderNames, ["reverse"], "use reverse"),

@@ -6,14 +6,15 @@ import { checkListener, notify } from "../notify.ts";
 import { inspect, type ScannedRecord } from "../reads/scanned-record.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { WatchUpdate } from "../watch/watch-event.ts";
+import { type CollectionKey, encodeKey, type InCollection } from "./array-key.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
 
-export interface CollectionCacheOptions extends CacheOptions {
+export interface CollectionCacheOptions extends InCollection<CacheOptions> {
   /** Called with the error, `NotValid` or `NotJson`, for each invalid value. Default: a warning of the process. */
   readonly onInvalid?: (error: KVError) => void;
 }
 
-/** A change of a key in a collection's cache. */
+/** A change of a key in a collection. */
 export type CollectionEvent<Value> =
   | { readonly type: "put"; readonly key: string; readonly value: Value }
   | { readonly type: "delete" | "expired"; readonly key: string; readonly value?: undefined };
@@ -75,17 +76,17 @@ export class CollectionCache<Value> implements ReadonlyMap<string, Value> {
     return this.#entries.size;
   }
 
-  has(key: string): boolean {
+  has(key: CollectionKey): boolean {
     return this.getEntry(key) !== undefined;
   }
 
-  get(key: string): Value | undefined {
+  get(key: CollectionKey): Value | undefined {
     return this.getEntry(key)?.value;
   }
 
-  getEntry(key: string): CollectionEntry<Value> | undefined {
+  getEntry(key: CollectionKey): CollectionEntry<Value> | undefined {
     this.#stored.checkReadable();
-    return this.#entries.get(key);
+    return this.#entries.get(Array.isArray(key) ? encodeKey(key) : (key as string));
   }
 
   *entries(): Generator<[string, Value], undefined> {

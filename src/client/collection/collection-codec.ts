@@ -133,12 +133,7 @@ function checkModified(key: string, given: unknown, result: unknown): void {
   );
 }
 
-export function checkString(what: string, given: string): string {
-  if (typeof given === "string") return given;
-  throw new TypeError(`Cannot use ${shown(given)} as ${what} of a collection: wanted a string`);
-}
-
-export function checkReadsValues(options: ScanOptions): void {
-  if (options?.keysOnly)
+export function checkReadsValues(options: object): void {
+  if ((options as ScanOptions | null)?.keysOnly)
     throw new TypeError("Cannot scan a collection with keysOnly: scan the namespace with its prefix instead");
 }

@@ -1,7 +1,7 @@
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { lifetimeOf } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
-import { type GivenRange, rangeOf } from "../arguments/given-range.ts";
+import { rangeOf } from "../arguments/given-range.ts";
 import { checkStatesLifetime } from "../arguments/modified-lifetime.ts";
 import type { PrefixOptions } from "../arguments/open-prefix.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
@@ -17,26 +17,40 @@ import { jsonOf, storedJsonOf } from "../json-values.ts";
 import type { KeyClient } from "../key-client.ts";
 import { withCaller } from "../kv-error.ts";
 import { checkListener } from "../notify.ts";
-import type { CountOptions, ReadOptions, ScanOptions } from "../reads/range-reads.ts";
+import type { CountOptions, ReadOptions } from "../reads/range-reads.ts";
 import { Scan } from "../reads/scan.ts";
 import type { RegisterOptions, Registration } from "../registration/registration.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
+import { mappedWatch } from "../watch/mapped.ts";
+import type { Watch } from "../watch/open-watch.ts";
+import type { WatchOptions } from "../watch/watch-options.ts";
 import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
 import type { deleteKey, Modifier } from "../writes/read-then-write.ts";
-import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
 import {
-  CollectionCodec,
-  checkReadsValues,
-  checkString,
-  type PriorRead,
-  type ReplaceOption,
-} from "./collection-codec.ts";
+  type CollectionKey,
+  type CollectionRange,
+  encodeKey,
+  encodeKeys,
+  encodePrefix,
+  encodeRangeKeys,
+  type InCollection,
+} from "./array-key.ts";
+import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
+import { CollectionCodec, checkReadsValues, type PriorRead, type ReplaceOption } from "./collection-codec.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
+import {
+  type CollectionScanOptions,
+  type CollectionWatch,
+  type CollectionWatchOptions,
+  decodeEvents,
+  entryReaderOf,
+} from "./collection-reads.ts";
 import { checkSchema, type StandardSchema } from "./schema.ts";
 
 /** The client or the namespace that has made a collection. */
 interface Parent extends Omit<KeyClient, "compact" | "revisionBefore"> {
   namespace(prefix: string, options?: PrefixOptions): Parent;
+  watch(options: WatchOptions): Watch;
   cache(options: CacheOptions): Promise<KeyCache>;
   register(key: string, value: string, options: RegisterOptions): Promise<Registration>;
 }
@@ -50,10 +64,10 @@ interface CollectionParts<Value, Input> {
 }
 
 /**
- * The keys with one prefix, whose values are JSON of one type. Keys are strings, without the prefix. A write stores the
- * JSON of its `Input` without the fields that the schema strips, and a read returns the schema's output, the `Value`. Each
- * method is that of `KVClient`, and also rejects with `NotValid` for a value that fails the schema, and with `NotJson` for
- * a stored value that is no JSON.
+ * The keys with one prefix, whose values are JSON of one type. Keys are strings or arrays, without the prefix. A write
+ * stores the JSON of its `Input` without the fields that the schema strips, and a read returns the schema's output, the
+ * `Value`. Each method is that of `KVClient`, and also rejects with `NotValid` for a value that fails the schema, and with
+ * `NotJson` for a stored value that is no JSON.
  */
 export class Collection<Value = unknown, Input = Value> {
   /** Calls for one key go here, because joining two strings is cheaper than the bytes of a namespace. */
@@ -67,7 +81,7 @@ export class Collection<Value = unknown, Input = Value> {
   constructor(
     parent: Parent,
     context: CallContext,
-    prefix: string,
+    givenPrefix: CollectionKey,
     schemaOrOptions: StandardSchema<Input, Value> | PrefixOptions | undefined,
     options: PrefixOptions | undefined,
     parentPrefix = emptyBytes,
@@ -75,7 +89,8 @@ export class Collection<Value = unknown, Input = Value> {
     const hasOnlyOptions = options === undefined && Object.hasOwn(schemaOrOptions ?? {}, "openPrefix");
     const schema = hasOnlyOptions ? undefined : (schemaOrOptions as StandardSchema<Input, Value> | undefined);
     checkSchema(schema);
-    this.#prefix = checkString("the prefix", prefix);
+    const prefix = encodePrefix(givenPrefix);
+    this.#prefix = prefix;
     this.#parent = parent;
     this.#ranges = parent.namespace(prefix, hasOnlyOptions ? (schemaOrOptions as PrefixOptions) : options);
     this.#codec = new CollectionCodec(schema, fromUtf8(parentPrefix) + prefix);
@@ -92,41 +107,57 @@ export class Collection<Value = unknown, Input = Value> {
   }
 
   /** Returns the value of a key, or undefined when the key does not exist. */
-  async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
+  async get(key: CollectionKey, options: ReadOptions = {}): Promise<Value | undefined> {
     try {
-      const bytes = await this.#parent.getBytes(this.#key(key), options);
-      return bytes && this.#codec.decode("get", key, bytes);
+      const own = encodeKey(key);
+      const bytes = await this.#parent.getBytes(this.#key(own), options);
+      return bytes && this.#codec.decode("get", own, bytes);
     } catch (error) {
       throw withCaller(error);
     }
   }
 
   /** Like `get`, with the revision of the key's last change, which `putIfRevision` takes. */
-  getEntry(key: string, options: ReadOptions = {}): Promise<CollectionEntry<Value> | undefined> {
+  getEntry(key: CollectionKey, options: ReadOptions = {}): Promise<CollectionEntry<Value> | undefined> {
     return awaited(async () => {
-      const record = await this.#parent.getRecord(this.#key(key), options);
+      const own = encodeKey(key);
+      const record = await this.#parent.getRecord(this.#key(own), options);
       return (
-        record && { key, value: this.#codec.decode("get", key, record.value), revision: record.modified }
+        record && { key: own, value: this.#codec.decode("get", own, record.value), revision: record.modified }
       );
     });
   }
 
+  /** Reads several keys at one revision. Returns their values in the order of `keys`, with undefined for a missing key. */
+  getMany(keys: Iterable<CollectionKey>, options: ReadOptions = {}): Promise<(Value | undefined)[]> {
+    return awaited(async () => {
+      const own = encodeKeys(keys);
+      const records = await this.#parent.getMany(
+        own.map((key) => this.#key(key)),
+        options,
+      );
+      return records.map((record, at) => record && this.#codec.decode("get", own[at]!, record.value));
+    });
+  }
+
   /** Sets the value of a key, and resolves with the revision of the write. */
-  put(key: string, value: Input, options: PutOptions & ReplaceOption = {}): Promise<number> {
-    return awaited(() =>
-      this.#parent.put(
-        this.#key(key),
-        this.#codec.encode("put", key, jsonOf(value)),
+  put(key: CollectionKey, value: Input, options: PutOptions & ReplaceOption = {}): Promise<number> {
+    return awaited(() => {
+      const own = encodeKey(key);
+      return this.#parent.put(
+        this.#key(own),
+        this.#codec.encode("put", own, jsonOf(value)),
         withoutReplace(options),
-      ),
-    );
+      );
+    });
   }
 
   /** Creates a key only if it does not exist yet, and resolves with whether it did so. */
-  putIfAbsent(key: string, value: Input, options: PutOptions = {}): Promise<boolean> {
-    return awaited(() =>
-      this.#parent.putIfAbsent(this.#key(key), this.#codec.encode("put", key, jsonOf(value)), options),
-    );
+  putIfAbsent(key: CollectionKey, value: Input, options: PutOptions = {}): Promise<boolean> {
+    return awaited(() => {
+      const own = encodeKey(key);
+      return this.#parent.putIfAbsent(this.#key(own), this.#codec.encode("put", own, jsonOf(value)), options);
+    });
   }
 
   /**
@@ -134,24 +165,25 @@ export class Collection<Value = unknown, Input = Value> {
    * reads the key first, and rejects with TypeError where a put of a transaction would throw. Prefer `modify`.
    */
   putIfRevision(
-    key: string,
+    key: CollectionKey,
     value: Input,
     revision: number,
     options: PutOptions & ReplaceOption = {},
   ): Promise<boolean> {
     return awaited(async () => {
+      const own = encodeKey(key);
       checkOptions("put", options, optionsOf.collectionPut);
       const { scope, timeoutMs } = this.#parts.context;
       const json = jsonOf(value);
       let [read, rest]: [PriorRead | undefined, PutOptions] = [undefined, withoutReplace(options)];
       if (revision > 0 && (this.#codec.hasSchema || mayHaveLongNumber(json))) {
         const deadlineMs = scope.clock.monotonicMs() + timeoutOf(options, timeoutMs);
-        read = await this.#priorRead(key, revision, options);
+        read = await this.#priorRead(own, revision, options);
         rest = { ...rest, timeoutMs: Math.max(1, deadlineMs - scope.clock.monotonicMs()) };
       }
       return this.#parent.putIfRevision(
-        this.#key(key),
-        this.#codec.encode("put", key, json, read),
+        this.#key(own),
+        this.#codec.encode("put", own, json, read),
         revision,
         rest,
       );
@@ -170,18 +202,19 @@ export class Collection<Value = unknown, Input = Value> {
    * await accounts.modify("ada", (account) => account && { ...account, balance: account.balance + 5 });
    */
   modify(
-    key: string,
+    key: CollectionKey,
     next: Modifier<Input>,
     options: ModifyOptions = {},
   ): Promise<CollectionEntry<Value> | undefined> {
     return awaited(async () => {
+      const own = encodeKey(key);
       const entry = await this.#parent.modifyBytes(
-        this.#key(key),
-        this.#codec.onJson<undefined>("modify", key, next),
+        this.#key(own),
+        this.#codec.onJson<undefined>("modify", own, next),
         options,
       );
       return (
-        entry && { key, value: this.#codec.decode("modify", key, entry.value), revision: entry.revision }
+        entry && { key: own, value: this.#codec.decode("modify", own, entry.value), revision: entry.revision }
       );
     });
   }
@@ -191,46 +224,59 @@ export class Collection<Value = unknown, Input = Value> {
    * revision of the write. Rejects with TypeError if `next` returns undefined.
    */
   update(
-    key: string,
+    key: CollectionKey,
     next: (value: Input | undefined) => Input | typeof deleteKey | Promise<Input | typeof deleteKey>,
     options: ModifyOptions = {},
   ): Promise<number> {
-    return awaited(() =>
-      this.#parent.updateBytes(
-        this.#key(key),
-        this.#codec.onJson<typeof deleteKey>("update", key, next),
+    return awaited(() => {
+      const own = encodeKey(key);
+      return this.#parent.updateBytes(
+        this.#key(own),
+        this.#codec.onJson<typeof deleteKey>("update", own, next),
         options,
-      ),
-    );
+      );
+    });
   }
 
   /** Removes a key, also one with an invalid value. Resolves with whether it existed. */
-  delete(key: string, options: WriteOptions = {}): Promise<boolean> {
-    return awaited(() => this.#parent.delete(this.#key(key), options));
+  delete(key: CollectionKey, options: WriteOptions = {}): Promise<boolean> {
+    return awaited(() => this.#parent.delete(this.#key(encodeKey(key)), options));
   }
 
   /** Deletes the keys of a range, and resolves with their number. `{prefix: ""}` is the whole collection. */
-  deleteRange(range: GivenRange, options: DeleteRangeOptions = {}): Promise<number> {
-    return awaited(() => this.#ranges.deleteRange(range, options));
+  deleteRange(range: CollectionRange, options: DeleteRangeOptions = {}): Promise<number> {
+    return awaited(() => this.#ranges.deleteRange(encodeRangeKeys(range), options));
   }
 
   /** Counts the keys, also those with invalid values. */
-  count(options: CountOptions = {}): Promise<number> {
-    return awaited(() => this.#ranges.count(options));
+  count(options: InCollection<CountOptions> = {}): Promise<number> {
+    return awaited(() => this.#ranges.count(encodeRangeKeys(options)));
   }
 
   /** Reads the entries in the order of their keys, all at one revision. */
-  scan(options: Omit<ScanOptions, "keysOnly"> = {}): Scan<CollectionEntry<Value>> {
+  scan(options: CollectionScanOptions = {}): Scan<CollectionEntry<Value>> {
     checkReadsValues(options);
-    return Scan.map(this.#ranges.scan(options), (record) => this.#codec.entry("read", record));
+    const [entryOf, others] = entryReaderOf(this.#codec, "read", options);
+    const scan = this.#ranges.scan(encodeRangeKeys(others));
+    return Scan.filter(scan, ({ key }) => concatBytes([this.#parts.prefix, key]), entryOf);
+  }
+
+  /** Yields the changes of a key, a range or the whole collection, with their values. See `KVClient.watch`. */
+  watch(options: CollectionWatchOptions = {}): CollectionWatch<Value> {
+    const [entryOf, others] = entryReaderOf(this.#codec, "watch", options);
+    return mappedWatch(this.#ranges.watch(encodeRangeKeys(others)), ({ revision, events }) => ({
+      revision,
+      events: decodeEvents(events, entryOf),
+    }));
   }
 
   /** Loads the collection into a map in memory, which follows the cluster, and survives outages and invalid values. */
   cache(options: CollectionCacheOptions = {}): Promise<CollectionCache<Value>> {
     return awaited(async () => {
-      rangeOf(options);
+      const encoded = encodeRangeKeys(options);
+      rangeOf(encoded);
       checkOptions("cache the keys", options, optionsOf.collectionCache);
-      const { onInvalid, ...others } = options;
+      const { onInvalid, ...others } = encoded;
       if (onInvalid !== undefined) checkListener("onInvalid", onInvalid);
       if (others.onDelay !== undefined) checkListener("onDelay", others.onDelay);
       const stored = await this.#ranges.cache(others);
@@ -244,15 +290,16 @@ export class Collection<Value = unknown, Input = Value> {
   }
 
   /** Writes a key that exists for as long as this process runs. See `KVClient.register`. */
-  register(key: string, value: Input, options: RegisterOptions = {}): Promise<Registration<Input>> {
-    const encode = (given: Input): string => this.#codec.encode("register", key, jsonOf(given));
-    return awaited(async () =>
-      (await this.#parent.register(this.#key(key), encode(value), options)).encodedBy(encode),
-    );
+  register(key: CollectionKey, value: Input, options: RegisterOptions = {}): Promise<Registration<Input>> {
+    return awaited(async () => {
+      const own = encodeKey(key);
+      const encode = (given: Input): string => this.#codec.encode("register", own, jsonOf(given));
+      return (await this.#parent.register(this.#key(own), encode(value), options)).encodedBy(encode);
+    });
   }
 
   #key(key: string): string {
-    return this.#prefix + checkString("a key", key);
+    return this.#prefix + key;
   }
 
   /** The key may have changed since `revision`. Then nothing is checked, because the write will fail. */

@@ -21,12 +21,12 @@ export class PrefixScan implements AsyncIterable<PrefixRow> {
   /** Undefined until the first page has arrived. */
   revision: number | undefined;
   readonly #client: Pick<KeyClient, "scan">;
-  readonly #options: ScanOptions;
+  readonly #options: Omit<ScanOptions, "after">;
   readonly #prefixOf: (key: Bytes) => Bytes | undefined;
 
   constructor(
     client: Pick<KeyClient, "scan">,
-    options: ScanOptions,
+    options: Omit<ScanOptions, "after">,
     prefixOf: (key: Bytes) => Bytes | undefined,
   ) {
     this.#client = client;

@@ -4,7 +4,7 @@ import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { checkLimit, checkRevision } from "../arguments/given-numbers.ts";
-import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
+import { type GivenRange, keyOf, rangeOf, rangeToScan } from "../arguments/given-range.ts";
 import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "../client-limits.ts";
@@ -38,6 +38,8 @@ export interface CountOptions extends RangeOptions {
 }
 
 export interface ScanOptions extends CountOptions {
+  /** Continues after this key, in the direction of the scan. Pass the last key of the previous page. */
+  readonly after?: GivenBytes | undefined;
   /** Scans in descending order of the keys. */
   readonly reverse?: boolean;
   /** The scan returns at most this many records. Default: no limit. */
@@ -143,7 +145,7 @@ export class RangeReads {
   scan(options: ScanOptions): Scan<ScannedRecord> {
     const reads = options.keysOnly === true ? "keys" : "records";
     const asked = {
-      ...rangeRead(reads, rangeOf(options), checkRevision(options.revision)),
+      ...rangeRead(reads, rangeToScan(options), checkRevision(options.revision)),
       isReverse: options.reverse === true,
       limit: checkLimit(options.limit),
     };

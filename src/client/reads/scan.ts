@@ -1,5 +1,8 @@
-import { type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
+import type { KeyRange } from "../../kv/key-range.ts";
+import { decodeRangeRead, type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { ByteReader } from "../../lib/codec.ts";
+import { rangeAfter } from "../arguments/given-range.ts";
 import type { RowPage } from "./scanned-record.ts";
 
 /**
@@ -41,6 +44,42 @@ export class Scan<Row> implements AsyncIterable<Row> {
     return new Scan(scan.#asked, scan.#signal, async (request, signal) => {
       const page = await scan.#ask(request, signal);
       return { ...page, rows: page.rows.map(change) };
+    });
+  }
+
+  /**
+   * Like `map`, but skips a row for which `change` returns undefined. The limit counts only the other rows, because a
+   * program takes a short page for the last one.
+   *
+   * @internal
+   */
+  static filter<From, To>(
+    scan: Scan<From>,
+    wholeKeyOf: (row: From) => Bytes,
+    change: (row: From) => To | undefined,
+  ): Scan<To> {
+    // Reading as many extra rows as were skipped passes a long run of them in few requests.
+    let skipped = 0;
+    return new Scan(scan.#asked, scan.#signal, async (request, signal) => {
+      const asked = decodeRangeRead(new ByteReader(request));
+      const limit = asked.limit && Math.min(asked.limit + skipped, Number.MAX_SAFE_INTEGER);
+      const page = await scan.#ask(rangeReadBytes({ ...asked, limit }), signal);
+      const rows: To[] = [];
+      for (const row of page.rows) {
+        const changed = change(row);
+        if (changed === undefined) skipped++;
+        else if (rows.push(changed) === asked.limit) return { ...page, rows, next: undefined };
+      }
+      if (limit === 0 || (page.next === undefined && page.rows.length < limit)) return { ...page, rows };
+      const rest =
+        page.next === undefined
+          ? {
+              ...asked,
+              keys: rangeAfter(asked.keys as KeyRange, wholeKeyOf(page.rows.at(-1)!), asked.isReverse),
+            }
+          : decodeRangeRead(new ByteReader(page.next));
+      const next = rangeReadBytes({ ...rest, revision: page.revision, limit: asked.limit - rows.length });
+      return { ...page, rows, next };
     });
   }
 

@@ -1,18 +1,25 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { GivenLifetime } from "../arguments/given-lifetime.ts";
-import { type GivenRange, keyOf } from "../arguments/given-range.ts";
+import { keyOf } from "../arguments/given-range.ts";
 import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
+import {
+  type CollectionKey,
+  type CollectionRange,
+  encodeKey,
+  encodeKeys,
+  encodeRangeKeys,
+} from "../collection/array-key.ts";
 import {
   type CollectionCodec,
   checkReadsValues,
-  checkString,
   type ReplaceOption,
 } from "../collection/collection-codec.ts";
 import type { CollectionEntry } from "../collection/collection-entry.ts";
+import { type CollectionScanOptions, entryReaderOf } from "../collection/collection-reads.ts";
 import { jsonOf } from "../json-values.ts";
 import type { Modifier } from "../writes/read-then-write.ts";
 import type { TransactAttempt } from "./transact-attempt.ts";
-import { TransactionKeys, type TransactionScanOptions } from "./transaction-keys.ts";
+import { TransactionKeys } from "./transaction-keys.ts";
 import { TransactionScan } from "./transaction-scan.ts";
 
 /**
@@ -20,39 +27,61 @@ import { TransactionScan } from "./transaction-scan.ts";
  * schema. See `ActiveTransaction` for the rules of reads and writes.
  */
 export class TransactionCollection<Value = unknown, Input = Value> {
-  readonly #keys: TransactionKeys;
+  readonly #keys: TransactionKeys<CollectionKey>;
   readonly #codec: CollectionCodec<Value, Input>;
 
   /** @internal */
   constructor(attempt: TransactAttempt, prefix: Bytes, codec: CollectionCodec<Value, Input>) {
-    this.#keys = new TransactionKeys(
+    this.#keys = new TransactionKeys<CollectionKey>(
       attempt,
       prefix,
-      (key) => keyOf(checkString("a key", key as string)),
+      (key) => keyOf(encodeKey(key)),
       codec.schema ?? "value",
     );
     this.#codec = codec;
   }
 
   /** Returns the value of a key, or undefined when the key does not exist. */
-  get(key: string, noOptions?: undefined): Promise<Value | undefined> {
-    return this.#keys.get(key, noOptions, ({ value }) => this.#codec.decode("get", key, value));
+  get(key: CollectionKey, noOptions?: undefined): Promise<Value | undefined> {
+    return this.#keys.get(
+      key,
+      noOptions,
+      (record) => this.#codec.entry("get", this.#keys.copyOf(record)).value,
+    );
   }
 
   /** Like `get`, with the revision of the key's last change. That is 0 if this transaction has written the key. */
-  getEntry(key: string, noOptions?: undefined): Promise<CollectionEntry<Value> | undefined> {
+  getEntry(key: CollectionKey, noOptions?: undefined): Promise<CollectionEntry<Value> | undefined> {
     return this.#keys.get(key, noOptions, (record) => this.#codec.entry("get", this.#keys.copyOf(record)));
   }
 
+  /** Returns the values in the order of `keys`, with undefined for each missing key. */
+  getMany(keys: Iterable<CollectionKey>, noOptions?: undefined): Promise<(Value | undefined)[]> {
+    return this.#keys.attempt.read("get", async () => {
+      const records = await this.#keys.getMany(encodeKeys(keys), noOptions);
+      return records.map((record) => record && this.#codec.entry("get", record).value);
+    });
+  }
+
   /** Reads the entries in the order of their keys. */
-  scan(options: Omit<TransactionScanOptions, "keysOnly"> = {}): TransactionScan<CollectionEntry<Value>> {
+  scan(
+    options: Pick<
+      CollectionScanOptions,
+      keyof CollectionRange | "after" | "reverse" | "limit" | "onInvalid"
+    > = {},
+  ): TransactionScan<CollectionEntry<Value>> {
     checkReadsValues(options);
-    return TransactionScan.map(this.#keys.scan(options), (record) => this.#codec.entry("read", record));
+    const [entryOf, others] = entryReaderOf(this.#codec, "read", options);
+    return TransactionScan.map(
+      this.#keys.scan(encodeRangeKeys(others)),
+      entryOf,
+      options.onInvalid !== undefined,
+    );
   }
 
   /** Counts the keys, also those with invalid values. */
-  count(range: GivenRange = {}): Promise<number> {
-    return this.#keys.count(range);
+  count(range: CollectionRange = {}): Promise<number> {
+    return this.#keys.attempt.read("count", async () => this.#keys.count(encodeRangeKeys(range)));
   }
 
   /**
@@ -60,14 +89,15 @@ export class TransactionCollection<Value = unknown, Input = Value> {
    * key keeps its TTL and its lease. Await the result.
    */
   async modify(
-    key: string,
+    key: CollectionKey,
     next: Modifier<Input>,
     options: ModifiedLifetime = {},
   ): Promise<CollectionEntry<Value> | undefined> {
-    const nextJson = this.#codec.onJson<undefined>("modify", key, next, (json) =>
+    const own = encodeKey(key);
+    const nextJson = this.#codec.onJson<undefined>("modify", own, next, (json) =>
       this.#keys.roundedNumbersFor(json),
     );
-    const record = await this.#keys.modify(key, nextJson, options);
+    const record = await this.#keys.modify(own, nextJson, options);
     return record && this.#codec.entry("modify", record);
   }
 
@@ -76,18 +106,18 @@ export class TransactionCollection<Value = unknown, Input = Value> {
    * if writing back what was read would apply a transform twice, or drop a stored field, a TTL or a lease. It also
    * throws if it would move such an output from another key.
    */
-  put(key: string, value: Input, options: GivenLifetime & ReplaceOption = {}): void {
-    const json = jsonOf(value);
-    this.#keys.putJson(key, json, options, (read) => this.#codec.encode("put", key, json, read));
+  put(key: CollectionKey, value: Input, options: GivenLifetime & ReplaceOption = {}): void {
+    const [own, json] = [encodeKey(key), jsonOf(value)];
+    this.#keys.putJson(own, json, options, (read) => this.#codec.encode("put", own, json, read));
   }
 
   /** Removes a key, also one with an invalid value. */
-  delete(key: string, noOptions?: undefined): void {
+  delete(key: CollectionKey, noOptions?: undefined): void {
     this.#keys.delete(key, noOptions);
   }
 
   /** Deletes the keys of a range. `{prefix: ""}` is the whole collection. */
-  deleteRange(range: GivenRange, noOptions?: undefined): void {
-    this.#keys.deleteRange(range, noOptions);
+  deleteRange(range: CollectionRange, noOptions?: undefined): void {
+    this.#keys.deleteRange(encodeRangeKeys(range), noOptions);
   }
 }

@@ -4,7 +4,7 @@ import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { checkLimit } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
-import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
+import { type GivenRange, keyOf, rangeOf, rangeToDelete, rangeToScan } from "../arguments/given-range.ts";
 import {
   checkStatesLifetime,
   type ModifiedLifetime,
@@ -25,30 +25,36 @@ import type { TransactAttempt } from "./transact-attempt.ts";
 import { TransactionScan } from "./transaction-scan.ts";
 
 /** The options of a scan within a transaction. */
-export type TransactionScanOptions = GivenRange & Pick<ScanOptions, "reverse" | "limit" | "keysOnly">;
+export type TransactionScanOptions = GivenRange &
+  Pick<ScanOptions, "after" | "reverse" | "limit" | "keysOnly">;
 
 /** The keys with one prefix, as an attempt sees them. Checks the arguments for `tx` and for its collections. */
-export class TransactionKeys {
+export class TransactionKeys<Key = GivenBytes> {
   readonly attempt: TransactAttempt;
   readonly #prefix: Bytes;
-  readonly #keyOf: (key: GivenBytes) => Bytes;
+  readonly #keyOf: (key: Key) => Bytes;
   readonly #seenPart: SeenPart;
 
-  constructor(attempt: TransactAttempt, prefix: Bytes, checkedKey = keyOf, seenPart: SeenPart = "value") {
+  constructor(
+    attempt: TransactAttempt,
+    prefix: Bytes,
+    checkedKey = keyOf as (key: Key) => Bytes,
+    seenPart: SeenPart = "value",
+  ) {
     this.#seenPart = seenPart;
     this.attempt = attempt;
     this.#prefix = prefix;
     this.#keyOf = checkedKey;
   }
 
-  wholeKey(key: GivenBytes): Bytes {
+  wholeKey(key: Key): Bytes {
     const own = this.#keyOf(key);
     return this.#prefix.length === 0 ? own : concatBytes([this.#prefix, own]);
   }
 
   /** `decode` gets a record that it must not pass on, because the transaction may still need its bytes. */
   get<Result>(
-    key: GivenBytes,
+    key: Key,
     options: unknown,
     decode: (record: ScannedRecord) => Result,
   ): Promise<Result | undefined> {
@@ -59,7 +65,7 @@ export class TransactionKeys {
     });
   }
 
-  getMany(keys: Iterable<GivenBytes>, options: unknown): Promise<(ScannedRecord | undefined)[]> {
+  getMany(keys: Iterable<Key>, options: unknown): Promise<(ScannedRecord | undefined)[]> {
     return this.attempt.read("get", async () => {
       checkOptions("get", options, optionsOf.transactGet);
       if (typeof keys === "string" || ArrayBuffer.isView(keys))
@@ -71,7 +77,7 @@ export class TransactionKeys {
 
   scan(options: TransactionScanOptions): TransactionScan<ScannedRecord> {
     this.attempt.checkOpen("scan");
-    const range = this.#wholeRange(rangeOf(options));
+    const range = this.#wholeRange(rangeToScan(options));
     checkOptions("scan", options, optionsOf.transactScan);
     const [isReverse, needsValues] = [options.reverse === true, options.keysOnly !== true];
     return new TransactionScan(
@@ -105,7 +111,7 @@ export class TransactionKeys {
     });
   }
 
-  put(key: GivenBytes, value: GivenBytes, options: GivenLifetime): void {
+  put(key: Key, value: GivenBytes, options: GivenLifetime): void {
     this.attempt.checkOpen("put");
     checkOptions("put", options, optionsOf.transactPut);
     this.#put(this.wholeKey(key), value, options);
@@ -113,7 +119,7 @@ export class TransactionKeys {
 
   /** `encode` returns the text to store for `json`. */
   putJson(
-    key: GivenBytes,
+    key: Key,
     json: string,
     options: GivenLifetime & ReplaceOption,
     encode: (read: PriorRead) => string,
@@ -139,11 +145,7 @@ export class TransactionKeys {
   }
 
   /** Resolves with the key's record as it is afterwards. */
-  modify(
-    key: GivenBytes,
-    next: BytesModifier,
-    options: ModifiedLifetime,
-  ): Promise<ScannedRecord | undefined> {
+  modify(key: Key, next: BytesModifier, options: ModifiedLifetime): Promise<ScannedRecord | undefined> {
     const { attempt } = this;
     checkOptions("modify", options, optionsOf.transactModify);
     const [whole, nextLifetime] = [this.wholeKey(key), nextLifetimeOf("modify", options)];
@@ -158,7 +160,7 @@ export class TransactionKeys {
     });
   }
 
-  delete(key: GivenBytes, options: unknown): void {
+  delete(key: Key, options: unknown): void {
     this.attempt.checkOpen("delete");
     checkOptions("delete", options, optionsOf.transactDelete);
     const whole = this.wholeKey(key);

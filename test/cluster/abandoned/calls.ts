@@ -162,6 +162,8 @@ const classes = {
     of: (client) => client.collection(""),
     uses: {
       get: ofKeys.get,
+      getMany: ofKeys.getMany,
+      watch: ofKeys.watch,
       getEntry: (numbers, _, options) => numbers.getEntry("small", options),
       put: ofKeys.put,
       putIfAbsent: ofKeys.putIfAbsent,

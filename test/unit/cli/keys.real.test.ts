@@ -30,6 +30,15 @@ describe("list", () => {
       [["user/", "--start", "z"], ""],
       [["--start", "a", "--end", "a"], ""],
       [["--reverse", "--limit", "2"], "z\t4\nuser/c\t3\n"],
+      [["user/", "--after", "user/a", "--limit", "1"], "user/b\t2\n"],
+      [["--after", "user/c", "--reverse", "--keys"], "user/b\nuser/a\n"],
+      [["user/", "--after", "", "--count"], "3\n"],
+      [["user/", "--after", "z"], ""],
+      [["user/", "--after", "a", "--reverse"], ""],
+      [["--after", "user/", "--depth", "1"], "z\t4\n"],
+      [["--after", "u", "--depth", "1", "--keys"], "user/\nz\n"],
+      [["--after", "z", "--depth", "1", "--reverse"], "user/\n"],
+      [["--after", "user/", "--depth", "1", "--reverse"], ""],
       [["--count"], "4\n"],
       [["user/", "--count"], "3\n"],
       [["--revision", "1"], "user/a\t1\n"],
@@ -37,6 +46,7 @@ describe("list", () => {
     ];
     for (const [args, out] of golden)
       expect([args, await world.run("list", ...args)]).toEqual([args, { status: 0, out, err: "" }]);
+    expect((await world.run("list", "--after", "", "--reverse")).err).toContain("--after is empty");
     expect((await world.run("list", "--hex", "7a")).out).toBe("7a\t34\n");
   });
 

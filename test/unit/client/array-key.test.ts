@@ -1,0 +1,96 @@
+// Goal: array keys keep their stored format, their order and their separation.
+import { expect, test } from "bun:test";
+import { runInNewContext } from "node:vm";
+import { type ArrayKey, encodeKey, encodePrefix } from "../../../src/client/collection/array-key.ts";
+import type { Prng } from "../../../src/env/prng.ts";
+import { eachSeed } from "../../support/seed.ts";
+
+type Part = ArrayKey[number];
+
+const pieces = ["a", "b", "/", "~", "0", "1", "~1", "~a5", "~@", "-", " ", "\0", "é", "\uffff", "🙂"];
+const [firstMs, lastMs] = [Date.parse("0000-01-01T00:00Z"), Date.parse("9999-12-31T23:59:59.999Z")];
+const listOf = <Item>(length: number, make: () => Item) => Array.from({ length }, make);
+const order = (a, b) => (a < b ? -1 : Number(a > b));
+const byBytes = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b));
+
+function randomInteger(prng: Prng): Part {
+  const digits = prng.pick([0, 0, 1, 2, 15, 24, 25, 26, 50, prng.int(0, 80)]);
+  const size = prng.chance(1, 2)
+    ? 10n ** BigInt(digits) + BigInt(prng.int(0, 2) - 1)
+    : BigInt(listOf(digits + 1, () => prng.int(0, 9)).join(""));
+  const value = prng.chance(1, 2) ? size : -size;
+  return Number.isSafeInteger(Number(value)) && prng.chance(1, 2) ? Number(value) : value;
+}
+const randomDate = (prng: Prng): Part =>
+  new Date(prng.pick([firstMs, lastMs, -1, 0, 1, firstMs + (prng.u32() / 2 ** 32) * (lastMs - firstMs)]));
+const randomString = (prng: Prng, from = pieces): Part =>
+  listOf(prng.int(0, 3), () => prng.pick(from)).join("");
+const randomPart = (prng: Prng) => prng.pick([randomInteger, randomDate, randomString])(prng);
+const identityOf = (part: Part) =>
+  part instanceof Date ? `date ${+part}` : typeof part === "string" ? `text ${part}` : `${part}`;
+
+test("the examples of the reference are the stored format", async () => {
+  const page = await Bun.file(`${import.meta.dir}/../../../docs/reference/client.md`).text();
+  const rows = [...page.matchAll(/^\| `(\[.*\])` \| `(.*)` \|$/gm)];
+  expect(rows).toHaveLength(8);
+  for (const [, array, key] of rows) expect(encodeKey(runInNewContext(array))).toBe(key);
+});
+
+test("keys sort by their first different part, and a shorter array comes first", () => {
+  const word = (prng: Prng) => randomString(prng, ["0", "a", "b", "~", "é", "\uffff", "🙂"]);
+  eachSeed(30, (prng) => {
+    const kinds = listOf(3, () => prng.pick([randomInteger, randomDate, word]));
+    const arrays = listOf(60, () => kinds.slice(0, prng.int(1, 3)).map((make) => make(prng)));
+    for (const a of arrays)
+      for (const b of arrays) {
+        const orders = a
+          .slice(0, b.length)
+          .map((part, at) => (typeof part === "string" ? byBytes : order)(part, b[at]));
+        if (byBytes(encodeKey(a), encodeKey(b)) !== (orders.find(Boolean) ?? order(a.length, b.length)))
+          throw new Error(`${encodeKey(a)} and ${encodeKey(b)} are in the wrong order`);
+      }
+  });
+  expect(byBytes(encodeKey(["a-b", 1]), encodeKey(["a", 1]))).toBe(-1);
+});
+
+test("different arrays give different keys, and a prefix covers exactly the longer arrays with its parts", () => {
+  let covered = 0;
+  eachSeed(30, (prng) => {
+    const parts = listOf(5, () => randomPart(prng));
+    // Strings that imitate the encoding of other parts.
+    parts.push(encodeKey([parts[0]]), encodeKey(parts.slice(0, 2)), `${parts[0]}`, "");
+    const arrays = listOf(120, () => listOf(prng.int(1, 3), () => prng.pick(parts))).map((array) => ({
+      names: array.map(identityOf),
+      key: encodeKey(array),
+      prefix: encodePrefix(array),
+    }));
+    for (const a of arrays)
+      for (const b of arrays) {
+        const isStart = a.names.every((name, at) => name === b.names[at]);
+        const [isSame, isCovered] = [a.key === b.key, b.key.startsWith(a.prefix)];
+        if (isCovered) covered++;
+        if (
+          isSame !== (isStart && a.names.length === b.names.length) ||
+          isCovered !== (isStart && a.names.length < b.names.length)
+        )
+          throw new Error(`${JSON.stringify(a.names)} and ${JSON.stringify(b.names)} are not kept apart`);
+      }
+  });
+  expect(covered).toBeGreaterThan(100);
+});
+
+test.each<[string, unknown[]]>([
+  ["a safe integer", [1.5, 2 ** 53, -(2 ** 53), Number.NaN, Number.POSITIVE_INFINITY]],
+  ["a valid date", [new Date(Number.NaN), new Date(firstMs - 1), new Date(lastMs + 1)]],
+  ["a string without half", ["\ud83d", "a\ude42"]],
+  ["a string, an integer or a Date", [undefined, null, true, {}, ["a"], Uint8Array.of(1), Symbol("a")]],
+])("a part must be %s", (wanted, parts) => {
+  for (const part of parts)
+    expect(() => encodeKey(["a", part as Part])).toThrow(`at index 1 of a key: wanted ${wanted}`);
+});
+
+test("an empty array is a prefix but no key, and a hole is no part", () => {
+  expect(encodePrefix([])).toBe("");
+  expect(() => encodeKey([])).toThrow("at least one part");
+  expect(() => encodeKey(new Array(1))).toThrow("undefined at index 0");
+});
