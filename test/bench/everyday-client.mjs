@@ -1,4 +1,5 @@
 // The client of everyday.ts. It reads the name of a workload from each line of stdin, runs it, and prints the number of calls.
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
@@ -9,7 +10,10 @@ const keyCount = 1000;
 
 async function connect() {
   if (kind === "etcd") {
-    const client = new Etcd3({ hosts: endpoints });
+    const { ETCDCTL_ENDPOINTS, ETCDCTL_CACERT, ETCDCTL_USER } = JSON.parse(endpoints);
+    const [username, password] = ETCDCTL_USER.split(":");
+    const credentials = { rootCertificate: readFileSync(ETCDCTL_CACERT) };
+    const client = new Etcd3({ hosts: ETCDCTL_ENDPOINTS, credentials, auth: { username, password } });
     return { get: (key) => client.get(key).string(), put: (key) => client.put(key).value(value).exec() };
   }
   const { makeKVClient } = await import(new URL("../../dist/library/client/kv-client.js", import.meta.url));

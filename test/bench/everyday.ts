@@ -1,33 +1,26 @@
 /**
- * @benchmark Idle servers, light load and single commands compared with etcd (needs Go): ROUNDS=3, ONLY=idle,
- * RUNTIME=node (of the clients), OTHER=another binary of kvraft
+ * @benchmark Idle servers, light load and single commands on secure clusters, compared with etcd (needs Go): ROUNDS=3,
+ * ONLY=idle, RUNTIME=node (of the clients), OTHER=another binary of kvraft
  */
 import { goProgram } from "../e2e/outside/programs.ts";
 import { binary } from "../support/processes/binary.ts";
 import { runBenchmark } from "./benchmark.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
 import { outputOf, startClient, startKvraft } from "./everyday-stores.ts";
 import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
 import { cpuUsDuring } from "./processes.ts";
+import { logInAtGateway, startSecureEtcd } from "./secure-stores.ts";
 
 const workloads = ["idle", "trickle", "get-1", "put-1", "get-64", "put-64", "command"];
 const commandCount = 60;
 
 /** Its clients get the shortest path: they know only the leader. */
 async function startEtcd() {
-  const [program, { urls, pids }] = [await goProgram("etcdctl"), await startEtcdCluster()];
-  const members = JSON.parse(
-    outputOf([program, "endpoint", "status", "-w", "json"], { ETCDCTL_ENDPOINTS: `${urls}` }),
-  );
-  const leader = members.find(({ Status }) => Status.leader === Status.header.member_id).Endpoint;
-  return {
-    name: "etcd",
-    pids,
-    program,
-    variables: { ETCDCTL_ENDPOINTS: leader },
-    ...startClient("etcd", leader),
-  };
+  const [program, cluster] = [await goProgram("etcdctl"), await startSecureEtcd()];
+  const { urls, pids, ca, user, password } = cluster;
+  const leader = urls[(await logInAtGateway(cluster)).leader];
+  const variables = { ETCDCTL_ENDPOINTS: leader, ETCDCTL_CACERT: ca, ETCDCTL_USER: `${user}:${password}` };
+  return { name: "etcd", pids, program, variables, ...startClient("etcd", JSON.stringify(variables)) };
 }
 
 async function measure(name, { pids, program, variables, run }) {
@@ -46,9 +39,9 @@ async function measure(name, { pids, program, variables, run }) {
 await runBenchmark(async () => {
   const { OTHER } = process.env;
   const stores = [
-    startKvraft("kvraft", binary),
+    startKvraft("kvraft", binary, true),
     await startEtcd(),
-    ...(OTHER ? [startKvraft("other", OTHER)] : []),
+    ...(OTHER ? [startKvraft("other", OTHER, true)] : []),
   ];
   for (const { run } of stores) for (const name of ["put-64", "get-64"]) await run(name);
   await Bun.sleep(5000);

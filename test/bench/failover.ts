@@ -1,20 +1,17 @@
 /**
- * 16 clients put through the JSON gateway of a follower, and wait for each answer. Each round has a new cluster of
- * three members with the default settings, of `kvraft etcd` or of etcd. Further rounds use the HTTP API and the library.
+ * 16 clients put through a follower, and wait for each answer. Each round has a new secure cluster of three members with
+ * the default timings.
  *
  * @benchmark Failed requests and the longest request when the leader fails, compared with etcd (needs Go): ROUNDS=7,
  * ONLY=SIGKILL,SIGSTOP,SIGTERM
  */
-
-import { startWithHttp } from "../e2e/http-cluster.ts";
+import { makeKVClient } from "../../src/client/kv-client.ts";
 import { binary } from "../support/processes/binary.ts";
-import { Cluster } from "../support/processes/cluster.ts";
 import { atEnd, cleanUp } from "../support/processes/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
-import { gatewayLeader } from "./gateway.ts";
 import { printTable, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
+import { logInAtGateway, startSecureEtcd, startSecureKvraft } from "./secure-stores.ts";
 import { median } from "./store-report.ts";
 
 const writers = 16;
@@ -29,48 +26,38 @@ interface Round {
   longestMs: number;
 }
 
-/** Where the clients put, and the process of the leader. */
-interface Target {
-  readonly put: () => Promise<unknown>;
-  readonly pid: number;
+const throughGateway = (_, call, follower) => () => call(follower, "kv/put", { key: "YQ==" });
+
+function throughHttp({ httpUrls, user, password }, _, follower) {
+  const headers = { Authorization: `Basic ${btoa(`${user}:${password}`)}` };
+  return async () => {
+    const request = { method: "PUT", headers, signal: AbortSignal.timeout(requestMsMax) };
+    const response = await fetch(`${httpUrls[follower]}/v1/kv/a`, request);
+    const text = await response.text();
+    if (!response.ok) throw new Error(text);
+  };
 }
 
-async function send(url: string, method: string): Promise<void> {
-  const response = await fetch(url, {
-    method,
-    body: '{"key":"YQ=="}',
-    signal: AbortSignal.timeout(requestMsMax),
-  });
-  const text = await response.text();
-  if (!response.ok) throw new Error(text);
-}
-
-async function startGateway(command?: string[]): Promise<Target> {
-  const { urls, pids } = await startEtcdCluster(3, command);
-  await gatewayLeader(urls);
-  await Bun.sleep(settlingMs);
-  const leader = await gatewayLeader(urls);
-  return { put: () => send(`${urls[(leader + 1) % urls.length]}/v3/kv/put`, "POST"), pid: pids[leader] };
-}
-
-async function startOwn(isHttp: boolean): Promise<Target> {
-  const cluster = new Cluster({ timings: {} });
-  const urls = await startWithHttp(cluster);
-  await Bun.sleep(settlingMs);
-  const [leader, client] = [await cluster.awaitLeader(), cluster.client()];
+function throughLibrary({ url }) {
+  const client = makeKVClient(url, { timeoutMs: requestMsMax });
   atEnd(() => client.close());
-  const url = `${urls[(leader + 1) % urls.length]}/v1/kv/a`;
-  return { put: () => (isHttp ? send(url, "PUT") : client.put("a", "")), pid: cluster.servers[leader].pid };
+  return () => client.put("a", "");
 }
 
-const targets = {
-  etcd: () => startGateway(),
-  "kvraft, etcd's API": () => startGateway([binary, "etcd"]),
-  "kvraft, HTTP": () => startOwn(true),
-  "kvraft, library": () => startOwn(false),
+const startKvraft = () => startSecureKvraft(binary);
+const systems = {
+  etcd: [startSecureEtcd, throughGateway],
+  "kvraft, etcd's API": [startKvraft, throughGateway],
+  "kvraft, HTTP": [startKvraft, throughHttp],
+  "kvraft, library": [startKvraft, throughLibrary],
 };
 
-async function measure({ put, pid }: Target, signal: string): Promise<Round> {
+async function measure([start, putOf], signal: string): Promise<Round> {
+  const cluster = await start();
+  await Bun.sleep(settlingMs);
+  const { call, leader } = await logInAtGateway(cluster);
+  const [put, pid] = [putOf(cluster, call, (leader + 1) % 3), cluster.pids[leader]];
+  await put();
   const round = { failed: 0, longestMs: 0 };
   let untilMs = Infinity;
   const running = Array.from({ length: writers }, async () => {
@@ -91,10 +78,10 @@ async function measure({ put, pid }: Target, signal: string): Promise<Round> {
 await runBenchmark(async () => {
   const rows = [];
   for (const signal of namesOption("ONLY", ["SIGKILL", "SIGSTOP", "SIGTERM"])) {
-    const rounds = new Map<string, Round[]>(Object.keys(targets).map((name) => [name, []]));
+    const rounds = new Map<string, Round[]>(Object.keys(systems).map((name) => [name, []]));
     for (let round = 0; round < numberOption("ROUNDS", 7); round++)
-      for (const [name, start] of Object.entries(targets))
-        rounds.get(name).push(await measure(await start(), signal));
+      for (const [name, system] of Object.entries(systems))
+        rounds.get(name).push(await measure(system, signal));
     const longestOf = (name: string): number[] => rounds.get(name).map(({ longestMs }) => longestMs);
     for (const [name, all] of rounds) {
       const failed = all.reduce((sum, round) => sum + round.failed, 0);
