@@ -25,7 +25,14 @@ const theme = EditorView.theme({
   ".cm-content": { caretColor: "var(--text)" },
   ".cm-gutters": { background: "var(--inset)", color: "var(--muted)", borderColor: "var(--rule)" },
   ".cm-specialChar": { color: "var(--bad)" },
+  ".cm-carriageReturn": { color: "var(--muted)", fontSize: "0.7em", marginLeft: "0.3em" },
 });
+
+/** A carriage return is no fault, and many fonts lack its symbol. */
+function markOf(code: number, description: string | null, symbol: string): HTMLElement {
+  const [className, textContent] = code === 0x0d ? ["cm-carriageReturn", "CR"] : ["cm-specialChar", symbol];
+  return Object.assign(document.createElement("span"), { className, textContent, title: description ?? "" });
+}
 
 /** Ctrl+Enter and Tab are not bound, so that they save the form and move the focus. */
 const keys = [...standardKeymap, ...historyKeymap];
@@ -48,7 +55,7 @@ export class CodeEditor {
         theme,
         syntaxHighlighting(colours),
         lineNumbers(),
-        highlightSpecialChars(),
+        highlightSpecialChars({ render: markOf }),
         history(),
         bracketMatching(),
         exactText,

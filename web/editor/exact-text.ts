@@ -25,11 +25,12 @@ const breakLine: Command = (view) => {
 /** The first position at which the user types. A byte order mark must stay at the start. */
 export const startOf = (text: string): number => (text.startsWith(byteOrderMark) ? 1 : 0);
 
-/** Keeps the cursor behind a byte order mark, and out of the middle of CRLF. */
+/** Keeps the selection out of the middle of CRLF, and behind a byte order mark unless it is the whole text. */
 const cursorFilter = EditorState.transactionFilter.of((transaction) => {
   const { newDoc: doc, newSelection } = transaction;
-  const { anchor, head, empty } = newSelection.main;
-  const start = empty ? startOf(doc.sliceString(0, 1)) : 0;
+  const { anchor, head, from, to } = newSelection.main;
+  const isAll = from === 0 && to === doc.length;
+  const start = isAll ? 0 : startOf(doc.sliceString(0, 1));
   const moved = (at: number): number => Math.max(start, isCrlfAt(doc, at - 1) ? at - 1 : at);
   if (moved(anchor) === anchor && moved(head) === head) return transaction;
   return [transaction, { selection: EditorSelection.single(moved(anchor), moved(head)), sequential: true }];

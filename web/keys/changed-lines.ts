@@ -24,7 +24,7 @@ function textsOf(values: readonly Bytes[], showsSecrets: boolean): string[] {
 
 /** Two lines would otherwise look the same although they differ. */
 const withVisibleMarks = (text: string): string =>
-  text.replaceAll("\r", "␍").replaceAll(byteOrderMark, "<BOM>");
+  text.replaceAll("\r", "<CR>").replaceAll(byteOrderMark, "<BOM>");
 
 /**
  * Compares two values. Each line of the result starts with `-`, `+` or a space, and `…` stands for lines that are left out.

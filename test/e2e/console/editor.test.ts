@@ -37,6 +37,7 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
 
   test.each([
     ["a byte order mark", `${bom}host=a\n`, ["Home", "x", "Enter"], `${bom}x\nhost=a\n`],
+    ["the mark of a replaced line", `${bom}a\nb`, ["End", "Shift+Home", "x"], `${bom}x\nb`],
     ["tabs", "a:\n\tb\n", ["ArrowDown", "End", "Enter", "c"], "a:\n\tb\nc\n"],
     ["leading spaces", "   a", ["Enter"], "\n   a"],
     ["the other spaces", "    a", ["End", "ArrowLeft", "Backspace"], "   a"],

@@ -42,7 +42,7 @@ test("a comparison shows each kind of difference, and gives up on large ones", (
   expect(compared("a", "a")).toEqual([]);
   expect(compared(lines(9, ""), lines(10, ""))).toEqual(["…", " 6", " 7", " 8", "+9"]);
   expect(compared("a", "a\n")).toEqual([" a", "+"]);
-  expect(compared("\ufeffa\r\n", "a\n")).toEqual(["-<BOM>a␍", "+a", " "]);
+  expect(compared("\ufeffa\r\n", "a\n")).toEqual(["-<BOM>a<CR>", "+a", " "]);
   expect(compared("[1]", "[ 1]")).toEqual(["-[1]", "+[ 1]"]);
   expect(compared("a", "a\r")).toEqual([expect.stringContaining("61  "), expect.stringContaining("61 0d")]);
   expect(compared(lines(600, "a"), lines(600, "b"))).toBeUndefined();
