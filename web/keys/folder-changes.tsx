@@ -147,6 +147,8 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
       verb={isOver ? "Close" : `Undo ${keysText(keys)}`}
       {...(!isOver && { cancel: close })}
       submit={confirm}
+      // A click that is meant for Close must not hit Undo, which appears with the preview.
+      choices={!shown && !error && <Button onClick={close}>Cancel</Button>}
     >
       <Problem error={done ? undefined : error} />
       {shown && (

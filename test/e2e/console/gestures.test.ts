@@ -81,6 +81,16 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
     expect(await site.client.count({ prefix: "space/" })).toBe(300);
   });
 
+  test("a preview that is still loading has no button that becomes its confirmation", async () => {
+    const revision = await site.client.put("loading/a", "1");
+    await using tab = await site.open("#keys?folder=loading/");
+    await tab.page.route("**/v1/undo*", () => {});
+    await tab.click("Changes of the keys that start with loading/");
+    await tab.click(`Undo revision ${revision}`);
+    await tab.see("Undo revision", "dialog h2");
+    expect(await tab.textsOf("dialog form button")).toEqual(["Cancel"]);
+  });
+
   describe("a grant", () => {
     async function beginGrant(role: string): Promise<TeamTab> {
       await site.client.roles.add(role);
