@@ -96,7 +96,7 @@ export async function request(method: string, path: string, options: RequestOpti
     throw new ApiError(0, "The server does not answer.");
   });
   if (response.ok && ownTypes.test(response.headers.get("Content-Type") ?? "")) return response;
-  if (response.ok) throw new ApiError(0, notFromKvraft);
+  if (response.ok) throw new ApiError(response.status, notFromKvraft);
   const { code, message, outcome } = (await response.json().catch(() => undefined))?.error ?? {};
   if (typeof code !== "string")
     throw new ApiError(response.status, `A proxy answered with status ${response.status}.`);

@@ -26,6 +26,9 @@ function mayBeApplied(error: unknown): error is ApiError {
   return error.code === undefined ? error.status < 400 || error.status >= 500 : error.outcome === "unknown";
 }
 
+/** A proxy that sends its own page, such as its login form, waits for the user. */
+const isWorthRepeating = (error: ApiError): boolean => isOutage(error) && error.status !== 200;
+
 /**
  * Sends a write that takes no idempotency key: one with a password, or one of several transactions. Throws an
  * UnknownOutcome, or an ApiError if nothing has changed.
@@ -51,7 +54,10 @@ export async function write(method: string, path: string, options: RequestOption
     if (!mayBeApplied(first)) throw first;
     error = first;
   }
-  for (const endMs = performance.now() + repeatingMsMax; isOutage(error) && performance.now() < endMs; ) {
+  for (
+    const endMs = performance.now() + repeatingMsMax;
+    isWorthRepeating(error) && performance.now() < endMs;
+  ) {
     await new Promise((resolve) => setTimeout(resolve, repeatEveryMs));
     // A key belongs to its user, so another user's repeat would be a second write.
     if (tokenOfTab() !== token) break;
