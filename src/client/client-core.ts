@@ -43,6 +43,7 @@ export class ClientCore {
   /** The password, token or certificate login that this client uses. Undefined if it does not log in. */
   readonly credentials: Credentials | undefined;
   readonly search: LeaderSearch;
+  readonly successors: SuccessorSearch;
   readonly calls: LeaderCalls;
   readonly reads: ReadWindow;
   /** Undefined if the client cannot meet two clusters. */
@@ -91,8 +92,10 @@ export class ClientCore {
     this.search.guessesServers = options.guessesServers === true;
     this.search.onLeader = ({ address }) =>
       publishConnection({ type: "leader", address: formatAddress(address) });
-    const successors = new SuccessorSearch(this.scope, this.search);
-    this.search.onQuiet = (end) => successors.begin(end);
+    this.successors = new SuccessorSearch(this.scope, this.search);
+    this.search.onQuiet = (end) => {
+      if (end === this.search.current) this.successors.begin(end);
+    };
     this.delayWarning = new DelayWarning(env.clock, this.search);
     this.search.failsFast = options.failFast ?? false;
     const { clock, newName = uniqueName } = this.env;

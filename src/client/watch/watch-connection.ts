@@ -90,6 +90,9 @@ export class WatchConnection {
         else this.#owner?.failed(text, reply?.code === "cluster" ? "cluster" : undefined);
       },
     });
+    if (formatAddress(core.search.current.address) === this.#name)
+      this.#end.onQuiet = () =>
+        core.successors.begin(this.#end, () => this.#owner?.failed(`${this.#name} does not lead any more`));
   }
 
   /** Queues a watch command. The queued commands are sent together at the end of this iteration of the event loop. */

@@ -85,8 +85,8 @@ export class WriteQueue {
   /** The newest queued write that is not a read-only transaction. Undefined once it has been sent. */
   #lastChange: QueuedWrite | undefined;
   readonly #copies: CopyDetector;
-  /** Identifies the connection that has brought the last answer. */
-  #answeredOn: object | undefined;
+  /** Identifies the connection on which the present session and `#ownership` were first used. */
+  #usedOn: object | undefined;
   #ownership = {};
   #round = 1;
   /**
@@ -179,6 +179,7 @@ export class WriteQueue {
     while (this.#unsent !== undefined && this.#inFlight < this.#window) {
       const write = this.#unsent;
       if (this.#inFlight > 0 && this.#inFlightBytes + sizeOf(write.change) > inFlightBytesMax) return;
+      if (write.session === undefined) this.#leaveCopiedSession();
       if (write.isRead && write.session === undefined) {
         if (write.previous === undefined || write.previous.session === unnumbered) write.session = unnumbered;
         // A read-only transaction waits for earlier writes, unless another write is queued behind it. Then it joins the
@@ -207,6 +208,7 @@ export class WriteQueue {
   #encode(body: ByteWriter, attempt: WriteAttempt): void {
     const { session, end, timeoutMs } = attempt;
     session.bornMs ??= this.#bornMs(end);
+    this.#usedOn ??= end.helloReply;
     const leftMs = session === unnumbered ? 0 : attempt.asked.deadlineMs - this.#options.clock.monotonicMs();
     const toldMs = Math.max(timeoutMs, Math.min(leftMs, toldMsMax));
     encodeRequestHead(body, toldMs, this.#options.search.isDetour ? mayForward : 0);
@@ -238,13 +240,14 @@ export class WriteQueue {
 
   /** Changes whenever this process may have become one of several copies. */
   get ownership(): object {
-    if (this.#queue.first === undefined) this.#leaveCopiedSession();
+    this.#leaveCopiedSession();
     return this.#ownership;
   }
 
   /**
    * Two copies of a process would send different writes under one number, and the second would get the first one's answer.
-   * A copy has lost its connections, or finds that its clock has jumped. Call this only while no write may be applied.
+   * A copy has lost its connections, or finds that its clock has jumped. Writes that are in the session stay there, as
+   * they are the same in each copy.
    */
   #leaveCopiedSession(): void {
     const { search } = this.#options;
@@ -252,8 +255,13 @@ export class WriteQueue {
       // These sockets may be dead without an error, and a write that is lost on one could not move to a new session.
       for (const end of search.ends) end.disconnect("the process was suspended");
       this.#newestTime = undefined;
-    } else if (search.current.isReady && search.current.helloReply === this.#answeredOn) return;
+    } else if (
+      this.#usedOn === undefined ||
+      (search.current.isReady && search.current.helloReply === this.#usedOn)
+    )
+      return;
     this.#session = undefined;
+    this.#usedOn = undefined;
     this.#ownership = {};
   }
 
@@ -262,11 +270,12 @@ export class WriteQueue {
     if (write.session !== undefined) return write.session;
     const { clock, newName } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (write === this.#queue.first) {
-      this.#leaveCopiedSession();
-      if (this.#session !== undefined && nowMs - this.#session.usedAtMs > sessionIdleMsMax)
-        this.#session = undefined;
-    }
+    if (
+      write === this.#queue.first &&
+      this.#session !== undefined &&
+      nowMs - this.#session.usedAtMs > sessionIdleMsMax
+    )
+      this.#session = undefined;
     this.#session ??= { name: newName(), bornMs: undefined, nextSequence: 1, usedAtMs: nowMs };
     this.#session.usedAtMs = nowMs;
     write.session = this.#session;
@@ -293,7 +302,6 @@ export class WriteQueue {
     if (reply.kind === "answer") {
       if (this.#window < inFlightMax) this.#window++;
       this.#options.search.found(end);
-      this.#answeredOn = end.helloReply;
       if (!write.isAbandoned) answer(write, reply);
       this.#remove(write);
       this.#dropAbandoned();

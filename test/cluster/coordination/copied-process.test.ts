@@ -65,6 +65,21 @@ test.each([
   })(),
 );
 
+test.each(["closed sockets", "dead sockets"])(
+  "two copies with %s and a pending write keep their new writes",
+  (how) =>
+    onStage(async ({ world, client, sleep }) => {
+      const copies = ["a", "b"].map((name) => ({ name, ...copyOf(world, name) }));
+      for (const copy of copies) await copy.client.put("started", "1");
+      await sleep(3_000);
+      const pending = copies.map((copy) => copy.client.increment("pending"));
+      for (const { resume } of copies) resume(how, 3_000);
+      await sleep(1);
+      await Promise.all([...pending, ...copies.map((copy) => copy.client.put(copy.name, "1"))]);
+      expect([await client.count({ end: "c" }), await client.get("pending")]).toEqual([2, "1"]);
+    })(),
+);
+
 test(
   "a resumed process takes no spare key of a lock, and one that keeps running does",
   onStage(async ({ world, sleep }) => {

@@ -2,8 +2,12 @@ import { passwordBytesMax } from "../../../api/calls/users.ts";
 import { ServiceError } from "../../../api/service-error.ts";
 import { code, errors, ownError } from "../../../etcd-format/errors.ts";
 import { isBcrypt } from "../../../kv/users/user-change.ts";
+import type { Problem } from "../../../service/command-limits.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { byUtf8, change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
+
+/** The check of the permission before a hash fails if the leader changes at that moment. */
+const hashAttemptsMax = 3;
 
 export const userMethods: readonly GrpcMethod[] = [
   grpcMethod({
@@ -106,11 +110,13 @@ async function hashOf(call: GrpcCall, password: string, hashed: string): Promise
       code.invalidArgument,
       `a password may have at most ${passwordBytesMax} bytes; choose a shorter one`,
     );
-  return new Promise((resolve, reject) =>
-    call.host.services
-      .requireMember()
-      .logins.hash(call, password, (hash) =>
-        typeof hash === "string" ? resolve(hash) : reject(new ServiceError(hash.status, hash.text)),
-      ),
-  );
+  for (let left = hashAttemptsMax - 1; ; left--) {
+    const hash = await new Promise<string | Problem>((resolve) =>
+      call.host.services.requireMember().logins.hash(call, password, resolve),
+    );
+    if (typeof hash === "string") return hash;
+    if (hash.status !== "ErrWrongLeader" || left === 0) throw new ServiceError(hash.status, hash.text);
+    // This waits for the next leader.
+    await newestUsers(call);
+  }
 }

@@ -1,4 +1,5 @@
 import type { ListedLease } from "../../../client/kv-client.ts";
+import { hasCode } from "../../../client/kv-error.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { jsonField } from "../../json/records.ts";
@@ -39,10 +40,10 @@ export const leaseRoutes: readonly Route[] = [
       if (typeof ttlMs !== "number") throw badRequest("a lease needs a TTL, such as ?ttl=30s");
       host.services.counter?.askedForLease(metered);
       const id = repeatableLeaseIdOf(call);
-      return jsonResponse(
-        { id: await client.leases.grant({ ...writeOptions, ...(id && { id }), ttlMs }), ttlMs },
-        201,
-      );
+      const granted = await client.leases
+        .grant({ ...writeOptions, ...(id && { id }), ttlMs })
+        .catch(explainReuse);
+      return jsonResponse({ id: granted, ttlMs }, 201);
     },
   },
   {
@@ -82,6 +83,14 @@ export const leaseRoutes: readonly Route[] = [
       jsonResponse({ id, ttlMs: (await client.leases.renew(id!)) ?? noLease() }),
   },
 ];
+
+/** The id follows from the idempotency key, which the cluster forgets sooner than a long lease. */
+function explainReuse(error: unknown): never {
+  if (!hasCode(error, "ErrLeaseExists")) throw error;
+  const text =
+    "Cannot grant the lease: an earlier request with this Idempotency-Key has granted one; draw a new key";
+  throw new HttpError(422, "ErrKeyReused", text);
+}
 
 function noLease(): never {
   throw new HttpError(404, "ErrNoLease", "The lease has expired, was revoked, or never existed", "done");

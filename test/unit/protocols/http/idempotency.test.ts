@@ -144,6 +144,13 @@ test("a full table refuses new keys, answers repeats, and has room again after t
   expect(await world.statusOf("PUT /v1/kv/0", keyed("k0"))).toBe(200);
 }, 60_000);
 
+test("the key of a lease that outlasts it grants no second lease", async () => {
+  const world = await HttpWorld.start(1);
+  await world.ask("POST /v1/leases?ttl=1h", keyed("k"));
+  await world.skip(615);
+  expect(await answerOf(world, "POST /v1/leases?ttl=1h", keyed("k"))).toMatch(/^422 .*draw a new key/);
+}, 60_000);
+
 test("beyond the quota, a repeat still gets its answer", async () => {
   const world = await HttpWorld.start(1);
   await world.ask("PUT /v1/kv/a", keyed("k"));
