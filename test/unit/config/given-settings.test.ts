@@ -65,6 +65,7 @@ test("every setting of a server can be a variable, and then no file is needed", 
     Object.fromEntries(Object.entries(numbers).map(([key, value]) => [key, Number(value) + 1]));
   expect(parsed(undefined, variables)).toEqual({
     config: {
+      hasGivenTimings: true,
       me: 1,
       servers: [
         { host: "a", port: 1 },
