@@ -34,7 +34,7 @@ const documented = [
   "README.md",
   "docs/library.md",
   "docs/reference/client.md",
-  "docs/watch.md",
+  "docs/reference/coordination.md",
   "ops/package/client-readme.md",
 ].flatMap((page) => {
   const text = readFileSync(join(root, page), "utf8");

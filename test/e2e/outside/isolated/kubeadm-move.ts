@@ -16,7 +16,7 @@ assertIsolated();
 afterAll(cleanUp);
 
 const { ETCD } = process.env;
-const manual = readFileSync(join(import.meta.dir, "../../../../docs/etcd.md"), "utf8");
+const manual = readFileSync(join(import.meta.dir, "../../../../docs/reference/migration.md"), "utf8");
 const { env } = parse(/```yaml\n(env:[^`]+)```/.exec(manual)[1]);
 const [first, second, third] = machines;
 const atKvraft = { url: `https://${first.ip}:2479` };
