@@ -38,7 +38,7 @@ test("an application of Next.js is built, and runs a transaction in a page and i
   const files = {
     "package.json": '{"type": "module"}',
     "lib/kvraft.js": /^```js\n(\/\/ lib\/kvraft\.js\n.*?)^```/ms.exec(
-      readFileSync(join(root, "docs/library.md"), "utf8"),
+      readFileSync(join(root, "docs/reference/client.md"), "utf8"),
     )[1],
     "app/visit.js": visit,
     "app/layout.js": "export default ({ children }) => <html><body>{children}</body></html>;",
