@@ -1,4 +1,5 @@
-# Three servers on this machine with mutual TLS. Start them with --me 0, 1 and 2. docs/security.md#mutual-tls has the steps.
+# Three servers on this machine with mutual TLS. Start them with --me 0, 1 and 2.
+# docs/reference/tls.md#a-cluster-with-mutual-tls has the steps.
 servers:
   - {ip: 127.0.0.1, port: 5001, peerPort: 6001}
   - {ip: 127.0.0.1, port: 5002, peerPort: 6002}
