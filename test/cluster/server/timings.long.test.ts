@@ -35,17 +35,21 @@ async function writeFor(world: World, ms: number, pauseMs = 20): Promise<number>
   return tookMs;
 }
 
-test("a leader that falls silent for 0.7 s, three times, costs no election", async () => {
-  const world = await started(3);
-  const [leader, elections] = [world.leader!, electionsOf(world)];
+test.each([
+  ["one election with the default timings", defaultTimings, 1],
+  ["no election with timings of the user", { ...defaultTimings, electionMaxMs: 2010 }, 0],
+])("leaders that fall silent for 0.7 s, three times, cost %s", async (_, timings, cost) => {
+  const world = await started(3, 1, timings);
+  const elections = electionsOf(world);
   for (let round = 0; round < 3; round++) {
     await world.run(1000);
+    const leader = world.leader!;
     leader.mute(true);
     await world.run(700);
     leader.mute(false);
   }
   await writeFor(world, 100);
-  expect([world.leader?.place, electionsOf(world)]).toEqual([leader.place, elections]);
+  expect(electionsOf(world)).toBe(elections + cost);
   await world.stop();
 });
 

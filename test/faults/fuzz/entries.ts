@@ -15,7 +15,7 @@ import { randomCommand } from "./values.ts";
 
 function draw(prng) {
   // Most random sessions are refused, and their commands never run.
-  const author = prng.chance(2, 3) ? { ...nobody, session: undefined } : {};
+  const author = prng.chance(2, 3) ? { ...nobody, session: undefined, idempotency: undefined } : {};
   const valid = prng.chance(1, 6)
     ? usersCommand(randomUserChange(prng))
     : bytesOfCommand({ ...randomCommand(prng), ...author });

@@ -78,12 +78,15 @@ export function randomHelloReply(prng: Prng): HelloReply {
 }
 
 export function randomCommand(prng: Prng): LogCommand {
+  const session = prng.chance(1, 3) ? undefined : randomSession(prng);
+  const filled = (length: number) => new Uint8Array(length).fill(prng.int(0, 2));
   const head = {
     timeMs: Math.min(randomNumber(prng), commandTimeMsMax),
     principal: prng.u32(),
     userGeneration: prng.u32(),
     permissionRevision: randomNumber(prng),
-    session: prng.chance(1, 3) ? undefined : randomSession(prng),
+    session,
+    idempotency: session && prng.chance(1, 3) ? { key: filled(16), fingerprint: filled(8) } : undefined,
   };
   const key = () => randomBytes(prng, prng.pick([0, 10, 300]));
   const value = () => randomBytes(prng, prng.pick([0, 10, 1000]));

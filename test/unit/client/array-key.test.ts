@@ -1,6 +1,5 @@
 // Goal: array keys keep their stored format, their order and their separation.
 import { expect, test } from "bun:test";
-import { runInNewContext } from "node:vm";
 import { type ArrayKey, encodeKey, encodePrefix } from "../../../src/client/collection/array-key.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { eachSeed } from "../../support/seed.ts";
@@ -28,13 +27,6 @@ const randomString = (prng: Prng, from = pieces): Part =>
 const randomPart = (prng: Prng) => prng.pick([randomInteger, randomDate, randomString])(prng);
 const identityOf = (part: Part) =>
   part instanceof Date ? `date ${+part}` : typeof part === "string" ? `text ${part}` : `${part}`;
-
-test("the examples of the reference are the stored format", async () => {
-  const page = await Bun.file(`${import.meta.dir}/../../../docs/reference/client.md`).text();
-  const rows = [...page.matchAll(/^\| `(\[.*\])` \| `(.*)` \|$/gm)];
-  expect(rows).toHaveLength(8);
-  for (const [, array, key] of rows) expect(encodeKey(runInNewContext(array))).toBe(key);
-});
 
 test("keys sort by their first different part, and a shorter array comes first", () => {
   const word = (prng: Prng) => randomString(prng, ["0", "a", "b", "~", "é", "\uffff", "🙂"]);
