@@ -125,22 +125,16 @@ export class Snapshots {
    */
   get heldIndex(): Index {
     let held = Number.POSITIVE_INFINITY;
-    for (const { scan, peer, isEvicted } of this.#readings.values())
-      if (
-        peer !== undefined &&
-        !isEvicted &&
-        this.#replica.persister.bytes < heldLogBytesMin + 2 * scan.bytes
-      )
-        held = Math.min(held, scan.applied.index);
+    for (const reading of this.#readings.values())
+      if (!reading.isEvicted && this.#replica.persister.bytes < heldLogBytesMin + 2 * reading.scan.bytes)
+        held = Math.min(held, this.#neededAfter(reading));
     return held;
   }
 
   /** Returns the readers that keep replaced tables, or log entries up to `index`. Undefined stands for a client. */
   holdersOf(index: Index): (NodeId | undefined)[] {
     return [...this.#readings.values()]
-      .filter(
-        ({ scan, peer }) => scan.view.pinsObsoleteFiles || (peer !== undefined && scan.applied.index < index),
-      )
+      .filter((reading) => reading.scan.view.pinsObsoleteFiles || this.#neededAfter(reading) < index)
       .map(({ peer }) => peer);
   }
 
@@ -210,6 +204,13 @@ export class Snapshots {
     this.#isStopped = true;
     this.#timer?.cancel();
     this.#refuseWaiting(() => true);
+  }
+
+  /** Returns the index after which the reader needs the log. It rises once a member has installed its snapshot. */
+  #neededAfter({ scan, peer, isFinished }: Reading): Index {
+    if (peer === undefined) return Number.POSITIVE_INFINITY;
+    const match = isFinished ? this.#replica.raft.progress.get(peer)?.match : undefined;
+    return Math.max(scan.applied.index, match ?? 0);
   }
 
   #refuseWaiting(isGone: (source: object) => boolean): void {

@@ -39,6 +39,8 @@ export class ServedFeed {
   /** The number of the next request. Undefined while the feed answers a request. */
   expected: number | undefined = 0;
   askedAtMs = 0;
+  /** The connection of the last request. */
+  connection: object | undefined;
   readonly scope: Scope;
   readonly #wakeup: Wakeup;
   readonly #host: StandbyHost;

@@ -91,7 +91,7 @@ export class SourceSide {
     return this.describe();
   }
 
-  async feed(request: FeedRequest): Promise<FeedAnswer> {
+  async feed(request: FeedRequest, connection: object): Promise<FeedAnswer> {
     const { identity, machine } = this.#host.replica;
     const { token, number, start } = request;
     const { clusterId } = identity;
@@ -100,6 +100,7 @@ export class SourceSide {
     const feed = number === 0 ? this.#open(request) : this.#feeds.get(token);
     if (feed?.expected !== number || feed.scope.isClosed) throw lostFeed();
     feed.expected = undefined;
+    feed.connection = connection;
     this.#note(feed, request);
     try {
       const batch = await feed.next();
@@ -113,6 +114,11 @@ export class SourceSide {
     } finally {
       if (feed.expected === undefined && this.#feeds.get(token) === feed) this.#close(token);
     }
+  }
+
+  /** A standby that closes a connection has finished with its feed, which would go on holding history. */
+  left(connection: object): void {
+    for (const [token, feed] of this.#feeds) if (feed.connection === connection) this.#close(token);
   }
 
   iterationEnds(): void {

@@ -217,8 +217,13 @@ export class Standby {
   }
 
   /** Answers a standby's request for the next batch of changes. Rejects with a ServiceError. */
-  async feed(request: FeedRequest): Promise<FeedAnswer> {
-    return this.#sourceSide.feed(request);
+  async feed(request: FeedRequest, connection: object): Promise<FeedAnswer> {
+    return this.#sourceSide.feed(request, connection);
+  }
+
+  /** See `SourceSide.left`. */
+  left(connection: object): void {
+    this.#sourceSide.left(connection);
   }
 
   iterationEnds(): void {
