@@ -42,6 +42,7 @@ import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import type { SendChange } from "./writes/change.ts";
 import { type BatchChange, CompoundWrites, readRevision, transactionOf } from "./writes/compound-writes.ts";
 import { runWithLifetime } from "./writes/default-lifetime.ts";
+import { incrementFailure } from "./writes/increment-failure.ts";
 import { readKept, readRecord, readText } from "./writes/kept-value.ts";
 import { type DeleteRangeOptions, deleteRange } from "./writes/range-deletion.ts";
 import {
@@ -444,8 +445,13 @@ export class KeyClient {
     by: bigint | number,
     options: IncrementOptions,
   ): Promise<bigint> {
-    const asked = transactionOf([], [additionOf(keyOf(key), by, options)]);
-    return (await runWithLifetime(this.#core.send, "increment", asked, options)).results[0]!.sum!;
+    const add = additionOf(keyOf(key), by, options);
+    try {
+      return (await runWithLifetime(this.#core.send, "increment", transactionOf([], [add]), options))
+        .results[0]!.sum!;
+    } catch (error) {
+      throw incrementFailure(error, add);
+    }
   }
 
   async #getAt(key: GivenBytes, options: ReadOptions): Promise<ScannedRecord | undefined> {

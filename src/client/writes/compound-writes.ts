@@ -17,6 +17,7 @@ import { keyOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { IncrementOptions, PutOptions, WriteOptions } from "../call-options.ts";
 import { changeOf, type SendChange } from "./change.ts";
+import { incrementFailure } from "./increment-failure.ts";
 
 /** A change of one key, as a part of a batch. */
 export type BatchChange =
@@ -92,7 +93,11 @@ export class CompoundWrites {
 
   async increment(key: GivenBytes, by: bigint | number, options: IncrementOptions): Promise<bigint> {
     const add = additionOf(keyOf(key), by, options);
-    return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options);
+    return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options).catch(
+      (error: unknown) => {
+        throw incrementFailure(error, add);
+      },
+    );
   }
 
   async batch(changes: Iterable<BatchChange>, options: PutOptions): Promise<number> {

@@ -47,6 +47,8 @@ describe("the library", () => {
         "done ErrOutOfBounds",
         "done ErrNotNumber",
       ]);
+      expect(errors[1]).toMatchObject({ key: "stock", message: expect.stringMatching(/above max 1$/) });
+      expect((await errorOf(client.increment("text"))).message).toContain('increment "text"');
       expect(await client.put("next", "")).toBe(revision + 1);
     }),
   );
@@ -112,7 +114,7 @@ describe("the command line", () => {
       expect(await run("increment c -5 --min -5")).toMatchObject({ status: 0, out: "-5\n" });
       expect(await run("increment c -1 --min -5")).toMatchObject({
         status: 1,
-        err: expect.stringContaining("below min"),
+        err: expect.stringContaining('increment "c", and nothing was changed: the sum would be below min -5'),
       });
       for (const flags of ["--min 2 --max 1", "--max x", "--ttl keep"])
         expect((await run(`increment c ${flags}`)).status).toBe(2);

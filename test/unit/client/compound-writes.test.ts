@@ -42,7 +42,7 @@ test("increment adds to numbers of 64 bits, and refuses anything else", () =>
     await client.put("text", "1.5");
     const text = (await client.increment("text").catch((error: unknown) => error)) as KVError;
     expect([text.outcome, text.code]).toEqual(["done", "ErrNotNumber"]);
-    expect(text.message).toContain("Cannot increment, and nothing was changed");
+    expect(text.message).toMatch(/^Cannot increment "\w+", and nothing was changed/);
   }));
 
 test("compact resolves with the oldest revision that can be read", () =>
