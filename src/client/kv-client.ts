@@ -87,7 +87,6 @@ import { type RegisterOptions, Registration } from "./registration/registration.
 import { Registrations } from "./registration/registrations.ts";
 import type { KeyRecord } from "./remaining-time.ts";
 import { CommitQueues } from "./transact/commit-queues.ts";
-import { LateReads } from "./transact/late-reads.ts";
 import {
   TransactCall,
   type TransactContext,
@@ -397,12 +396,7 @@ export class KVClient extends KeyClient implements KeySpace {
     this.#ownLeases = new OwnLeases(core, this.leases);
     this.#registrations = new Registrations(core, this.#ownLeases);
     this.#watches = new ClientWatches(core);
-    this.#transacts = {
-      core,
-      queues: new CommitQueues(),
-      jitter: new Jitter(core.newName),
-      lateReads: new LateReads(),
-    };
+    this.#transacts = { core, queues: new CommitQueues(), jitter: new Jitter(core.newName) };
     const ranges = new RangeReads(core);
     this.#reader = { scan: (given = {}) => ranges.scan(given), watch: (given) => this.#watches.watch(given) };
   }
@@ -642,6 +636,8 @@ export class KVClient extends KeyClient implements KeySpace {
    * Compacts the history, and removes deleted and overwritten values from the files of all members, while they serve. It
    * resolves when every member has finished, so it waits for one that is down. If the call ends earlier, the members
    * continue. Backups and standbys keep their copies, and the result names them. Needs the role `admin`.
+   *
+   * It first waits until the known standbys have caught up. A fenced cluster and a halted standby refuse it.
    *
    * @example
    * await client.delete("app/password");

@@ -21,6 +21,11 @@ export class ConflictReport {
   #last: Loss | undefined;
   /** The attempt after the last loss may be cut short before it reads the key, so the loss before it is kept, too. */
   #previous: Loss | undefined;
+  #compactions = 0;
+
+  compacted(): void {
+    this.#compactions++;
+  }
 
   began(reads: ReadSet): void {
     if (this.#last !== undefined) this.#last.next = reads;
@@ -33,7 +38,14 @@ export class ConflictReport {
   }
 
   /** Returns the error with the number of repeated attempts, the key, and a remedy. */
-  explain({ outcome, code, message }: KVError, repeats: number): KVError {
+  explain({ outcome, code, message: late }: KVError, allRepeats: number): KVError {
+    const repeats = allRepeats - this.#compactions;
+    const message =
+      this.#compactions === 0
+        ? late
+        : `${late}. A compaction or a purge has discarded the revision of ${attemptsText(this.#compactions)}`;
+    if (repeats === 0)
+      return new KVError(outcome, code, `${message}; shorten the function, or raise timeoutMs`);
     const key = changedKeyOf(this.#last) ?? changedKeyOf(this.#previous);
     const first = this.#last?.reads.firstKey;
     const where =
@@ -42,16 +54,19 @@ export class ConflictReport {
         : first !== undefined
           ? ` at ${shown(fromUtf8(first))} or another key that the function has read`
           : "";
-    const count = repeats === 1 ? "1 attempt" : `${repeats} attempts`;
     const remedy =
       repeats < hopelessRepeats
         ? "read fewer keys, shorten the function, or raise timeoutMs"
         : "read fewer keys, shorten the function, or use increment for a counter";
     const text =
-      `${message}. Before that, ${count} had conflicts with other writes${where}. If the function itself writes that ` +
-      `key, use tx.put and not client.put. Otherwise, if the servers are healthy, ${remedy}`;
+      `${message}. Before that, ${attemptsText(repeats)} had conflicts with other writes${where}. If the function ` +
+      `itself writes that key, use tx.put and not client.put. Otherwise, if the servers are healthy, ${remedy}`;
     return withKey(new KVError(outcome, code, text), key);
   }
+}
+
+function attemptsText(count: number): string {
+  return count === 1 ? "1 attempt" : `${count} attempts`;
 }
 
 function changedKeyOf(loss: Loss | undefined): Bytes | undefined {

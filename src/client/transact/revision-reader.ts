@@ -4,7 +4,6 @@ import type { ClientCore } from "../client-core.ts";
 import { hasCode } from "../kv-error.ts";
 import { inRequests, rangeRead } from "../reads/range-reads.ts";
 import { type RowPage, readRecords, type ScannedRecord } from "../reads/scanned-record.ts";
-import type { LateReads } from "./late-reads.ts";
 
 type Page = RowPage<ScannedRecord>;
 
@@ -19,16 +18,14 @@ export class RevisionReader {
   /** 0 until the first read is answered. */
   revision = 0;
   readonly #core: ClientCore;
-  readonly #lateReads: LateReads;
-  #deadlineMs: number;
+  readonly #deadlineMs: number;
   readonly #onLate: (error: unknown) => void;
   #first: Promise<unknown> | undefined;
   #batch: { readonly keys: Bytes[]; readonly found: Promise<Found> } | undefined;
   #isLate = false;
 
   /** `onLate` gets the error of a read that was not answered by the deadline. */
-  constructor(core: ClientCore, deadlineMs: number, lateReads: LateReads, onLate: (error: unknown) => void) {
-    this.#lateReads = lateReads;
+  constructor(core: ClientCore, deadlineMs: number, onLate: (error: unknown) => void) {
     this.#onLate = onLate;
     this.#core = core;
     this.#deadlineMs = deadlineMs;
@@ -57,17 +54,16 @@ export class RevisionReader {
     return page;
   }
 
-  /** A read outlasts the deadline, so that the code that waits for it can finish. */
+  /** A read outlasts the deadline for a moment, so that it fails only if the servers do not answer. */
   async page(name: string, request: Bytes): Promise<Page> {
     for (;;) {
       const [wasLate, restMs] = [this.#isLate, this.#deadlineMs - this.#core.env.clock.monotonicMs()];
       try {
         return await this.#send(name, request, Math.max(wasLate ? lateReadMs : 1, restMs));
       } catch (error) {
-        if (!hasCode(error, "Deadline") || (wasLate && this.#lateReads.isFull)) throw error;
+        if (!hasCode(error, "Deadline") || wasLate) throw error;
         this.#isLate = true;
-        if (wasLate) this.#deadlineMs = await this.#lateReads.nextDeadline();
-        else this.#onLate(error);
+        this.#onLate(error);
       }
     }
   }

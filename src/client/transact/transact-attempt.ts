@@ -1,20 +1,17 @@
 import { newPromise } from "../../env/new-promise.ts";
+import { asReported } from "../../env/reported-error.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { PutLifetime } from "../arguments/given-lifetime.ts";
 import type { ClientCore } from "../client-core.ts";
-import { hasCode } from "../kv-error.ts";
+import { KVError } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
-import type { LateReads } from "./late-reads.ts";
 import { bufferedRecord, MergingCursor, type MergingCursorOptions } from "./merging-cursor.ts";
 import { ReadSet } from "./read-set.ts";
 import { RevisionReader } from "./revision-reader.ts";
 import { SeenKeys } from "./seen-keys.ts";
 import { lifetimeAfter, WriteBuffer } from "./write-buffer.ts";
 
-/**
- * A read that fails with one of these codes ends its attempt, as all other reads would fail too. That read never settles:
- * it has no true answer, and an error in code that nobody awaits any more would end the process.
- */
+/** A read that fails with one of these codes ends its attempt, as all other reads would fail too. */
 const endingCodes = ["ErrCompacted", "Deadline", "Closed"];
 
 /** One run of the function of `transact`: what it has read, and what it wants to write. */
@@ -32,15 +29,15 @@ export class TransactAttempt {
    * - `open`: the function runs.
    * - `returned`: the function has returned. A use of `tx` prevents the commit.
    * - `sealed`: the commit has begun. A use of `tx` throws, because nothing else can report it.
-   * - `discarded`: the attempt has failed. Reads are still answered, so that the code that waits for them releases what
+   * - `discarded`: the attempt has failed. Reads still settle, so that the code that waits for them releases what
    *   it holds. Writes have no effect.
    */
   #state: "open" | "returned" | "sealed" | "discarded" = "open";
   #isUsedLate = false;
 
-  constructor(core: ClientCore, deadlineMs: number, lateReads: LateReads) {
+  constructor(core: ClientCore, deadlineMs: number) {
     this.core = core;
-    this.#reader = new RevisionReader(core, deadlineMs, lateReads, (error) => this.#fail(error));
+    this.#reader = new RevisionReader(core, deadlineMs, (error) => this.#fail(error));
   }
 
   /** The revision of all reads. 0 if no stored key was read. */
@@ -53,7 +50,7 @@ export class TransactAttempt {
     return [...this.#reads];
   }
 
-  /** Rejects with the error of a read that has ended the attempt. The function never gets that error. */
+  /** Rejects with the error of a read that has ended the attempt. The function cannot undo that by catching it. */
   get failure(): Promise<never> {
     return this.#failure.promise;
   }
@@ -85,11 +82,12 @@ export class TransactAttempt {
       },
       (error: unknown) => {
         this.#reads.delete(read);
-        if (endingCodes.some((code) => hasCode(error, code))) this.#fail(error);
-        else {
-          promise.catch(() => {});
-          reject(error);
-        }
+        promise.catch(() => {});
+        if (!(error instanceof KVError && endingCodes.includes(error.code))) return reject(error);
+        this.#fail(error);
+        // The function's helpers may have nobody who awaits them any more. They get a copy, so that the rejection of
+        // `transact` itself is still reported if it is unhandled.
+        reject(asReported(Object.assign(new KVError(error.outcome, error.code, error.message), error)));
       },
     );
     return promise;

@@ -18,7 +18,6 @@ import type { Jitter } from "../writes/jitter.ts";
 import { ActiveTransaction } from "./active-transaction.ts";
 import type { CommitQueues, Ticket } from "./commit-queues.ts";
 import { ConflictReport } from "./conflict-report.ts";
-import type { LateReads } from "./late-reads.ts";
 import { TransactAttempt } from "./transact-attempt.ts";
 import { TransactionKeys } from "./transaction-keys.ts";
 
@@ -40,7 +39,6 @@ export interface TransactContext {
   readonly core: ClientCore;
   readonly queues: CommitQueues;
   readonly jitter: Jitter;
-  readonly lateReads: LateReads;
 }
 
 /** A call of this age tries again without a pause. */
@@ -88,6 +86,7 @@ export class TransactCall<Result> {
           return await traced("transact.attempt", undefined, () => this.#attempt());
         } catch (error) {
           if (!(error instanceof Repeat)) throw error;
+          if (error.code === "ErrCompacted") this.#conflicts.compacted();
         }
       }
     } finally {
@@ -100,10 +99,9 @@ export class TransactCall<Result> {
   }
 
   async #attempt(): Promise<Result> {
-    const { core, lateReads } = this.#context;
+    const { core } = this.#context;
     if (this.#lostCommitMs !== undefined) await this.#pause(this.#lostCommitMs);
-    lateReads.resume(this.#deadlineMs);
-    const attempt = new TransactAttempt(core, this.#deadlineMs, lateReads);
+    const attempt = new TransactAttempt(core, this.#deadlineMs);
     this.#conflicts.began(attempt.readSet);
     try {
       const result = await this.#resultOf(attempt);

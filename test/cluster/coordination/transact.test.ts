@@ -146,7 +146,7 @@ describe("what repeats the function", () => {
   );
 
   test(
-    "a compaction does, and the function cannot catch its error",
+    "a compaction does, also if the function catches its error",
     onStage(async ({ client }) => {
       const seen = [];
       let attempts = 0;
@@ -156,7 +156,7 @@ describe("what repeats the function", () => {
         seen.push(await tx.get("b").catch(({ code }) => code));
         return seen.at(-1);
       });
-      expect([attempts, seen, result]).toEqual([2, ["1"], "1"]);
+      expect([attempts, seen, result]).toEqual([2, ["ErrCompacted", "1"], "1"]);
       const outside = client.transact(() => client.get("b", { revision: 1 }));
       expect((await errorOf(outside)).code).toBe("ErrCompacted");
     }),
@@ -538,7 +538,6 @@ describe("an attempt that ends leaves no unhandled rejection", () => {
     ["a throw", 10, () => Promise.reject({ code: "Own" })],
     ["the time limit", 10, (tx) => tx.count()],
     ["the signal", 10, (tx, controller) => Promise.all([tx.count(), controller.abort()])],
-    ["an outage, with the next transaction", 5000, (tx) => tx.count()],
   ])("and its helpers finish with the attempt's data after %s", (_, outageMs, rest) =>
     onStage(async ({ client, program, sleep }) => {
       await client.put("price", "1");
@@ -560,7 +559,6 @@ describe("an attempt that ends leaves no unhandled rejection", () => {
       await client.put("price", "2");
       await sleep(outageMs);
       deliver();
-      if (outageMs > 1000) await other.client.transact(() => {});
       await sleep(2000);
       expect([finished.flat(), await client.get("late")]).toEqual([["1", "1", "1", "1"], undefined]);
     })(),
@@ -581,17 +579,43 @@ describe("an attempt that ends leaves no unhandled rejection", () => {
     }),
   );
 
-  test(
-    "after a compaction",
-    onStage(async ({ client }) => {
+  test.each([
+    ["a compaction", "ErrCompacted", 4],
+    ["an outage", "Deadline", 4],
+    ["an outage with many reads", "Deadline", 1500],
+    ["close", "Closed", 4],
+  ])("and its reads reject after %s", (_, code, count) =>
+    onStage(async ({ client, program, sleep }) => {
+      const [other, codes] = [await program(), []];
       let attempts = 0;
-      const result = await client.transact(async (tx) => {
+      const work = async (tx) => {
+        if (++attempts > 1) return;
         await tx.get("a");
-        if (++attempts === 1) await client.compact(await client.put("b", "1"));
-        const [first, second] = ["a", "b"].map(async (key) => await tx.get(key));
-        return [await first, await second];
-      });
-      expect([attempts, result]).toEqual([2, [undefined, "1"]]);
+        if (code === "ErrCompacted") await client.compact(await client.put("b", "1"));
+        else other.holdAnswers();
+        const reads = Array.from({ length: count }, (_, at) => tx.count({ prefix: `${at}` }));
+        if (code === "Closed") void other.client.close();
+        await Promise.all(reads.map((read) => read.catch((error) => codes.push(error.code))));
+      };
+      const outcome = await other.client.transact(work, { timeoutMs: 200 }).catch((error) => error.code);
+      await sleep(2000);
+      expect(codes).toEqual(Array(count).fill(code));
+      expect([outcome, attempts]).toEqual(code === "ErrCompacted" ? [undefined, 2] : [code, 1]);
+    })(),
+  );
+
+  test(
+    "and a timeout after compactions names them",
+    onStage(async ({ client, sleep }) => {
+      const work = async (tx) => {
+        await tx.get("a");
+        await client.compact(await client.put("b", "1"));
+        await sleep(100);
+        await tx.get("c");
+      };
+      const { message } = await errorOf(client.transact(work, { timeoutMs: 180 }));
+      expect(message).toContain("A compaction or a purge has discarded the revision of 1 attempt;");
+      await sleep(200);
     }),
   );
 
