@@ -477,7 +477,7 @@ export class StateMachine {
         return this.#noteResult(data, answer);
       }
     }
-    if (state.role.role !== "primary" && needsPrimary(command, principal)) {
+    if (state.role.role !== "primary" && needsPrimary(command, principal, state.role)) {
       this.#advance(index);
       state.clockMs = clockMs;
       return this.#noteResult(data, plainResult(roleRefusalOf(state.role).status, state.revision));

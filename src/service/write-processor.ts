@@ -121,10 +121,12 @@ export class WriteProcessor {
 
   #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {
     const { servedRole, driver } = this.#replica;
-    if (!needsPrimary(command, login?.principal)) return undefined;
-    // Lease renewals are exempt from `writeRefusal`, because a delayed renewal could lose its lease.
+    if (!needsPrimary(command, login?.principal, servedRole)) return undefined;
+    // `writeRefusal` exempts a renewal, whose delay could lose its lease, and a purge, which changes no key.
     if (servedRole.role === "primary")
-      return command.type === "renew" ? undefined : this.#requests.standby().writeRefusal;
+      return command.type === "renew" || command.type === "purge"
+        ? undefined
+        : this.#requests.standby().writeRefusal;
     // A follower may have applied the promotion before this leader, and sends writes from then on.
     return driver.applied.index < this.#promotionIndex ? roleChanged : roleRefusalOf(servedRole);
   }

@@ -20,6 +20,7 @@ export const compactHistoryCommand = defineCommand({
   argumentsMax: 1,
   flags: [
     { name: "purge", summary: "also remove the old values from the files of all members, and wait for that" },
+    { name: "skip-standbys", summary: "with --purge: do not wait for standbys; one that is behind halts" },
     { name: "yes", summary: "do not ask before all history is discarded" },
   ],
   details: [
@@ -32,6 +33,8 @@ export const compactHistoryCommand = defineCommand({
     "secret, and frees the space at once. The command succeeds when every member has finished, and names a member that it",
     "waits for. It then lists the backups and standbys that may still hold the values. Ctrl-C and --timeout end only the",
     "waiting: the members continue, and one that is down purges when it returns.",
+    "",
+    "A purge begins only when the known standbys have caught up. A fenced cluster and a halted standby refuse it.",
   ].join("\n"),
   examples: ["kvraft compact", "kvraft compact 120", "kvraft compact --purge"],
   run: async (context, call): Promise<number> => {
@@ -42,13 +45,16 @@ export const compactHistoryCommand = defineCommand({
         `compact found ${JSON.stringify(text)}, wanted a revision, a whole number from 1`,
         compactHistoryCommand,
       );
+    const skipStandbys = call.flags.has("skip-standbys");
+    if (skipStandbys && !call.flags.has("purge"))
+      throw usageError("--skip-standbys needs --purge", compactHistoryCommand);
     // A script that runs in a terminal reads the output, or redirects it.
     const asks = text === undefined && context.stdin.isTerminal && context.stdout.isTerminal;
     if (asks && !call.flags.has("yes") && (await isDeclined(context, question, "compacted")))
       return exitStatus.negative;
     return withClient(context, call.settings, async (client) => {
       if (call.flags.has("purge")) {
-        await purgeAndReport(context, client, revision, call.settings);
+        await purgeAndReport(context, client, { revision, skipStandbys }, call.settings);
         return exitStatus.done;
       }
       const oldestRevision = await compact(client, revision);

@@ -194,7 +194,7 @@ export const optionsOf = {
     trap(/^whileheld$/, [], "a compaction cannot depend on a lock"),
     trap(/^purge$/, [], "use client.purge"),
   ),
-  purge: knows([...call, "revision", "onProgress"]),
+  purge: knows([...call, "revision", "skipStandbys", "onStandbyWait", "onProgress"]),
   snapshot: knows(["fresh", "from"]),
   watch: knows([...watch, "from", "authors"], trap(startNames, ["from"], "use from"), ...watchTraps),
   // The options of `scan` apply to the keys that exist at the start.
@@ -217,7 +217,7 @@ export const optionsOf = {
   range: knows(bounds, range),
   rangeToDelete: knows(bounds, range, noLimit, ...conditions),
   rangeOperation: knows(
-    [...bounds, "limit", "keysOnly"],
+    [...bounds, "after", "limit", "keysOnly"],
     range,
     limit,
     trap(orderNames, [], "use scan with reverse"),

@@ -7,10 +7,15 @@ import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { abandonable, type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { KVError } from "../kv-error.ts";
+import { purgeableRevision } from "./purge-start.ts";
 
 export interface PurgeOptions extends CallOptions {
   /** Keeps the history from this revision on. Default: the current revision. */
   readonly revision?: number | undefined;
+  /** Compacts without waiting for the standbys. One that lacks the discarded history halts, and needs a new seed. */
+  readonly skipStandbys?: boolean;
+  /** Called several times a second with the addresses of the standbys that must catch up before the purge can begin. */
+  readonly onStandbyWait?: (addresses: readonly string[]) => void;
   /** The time limit of the whole call, in ms. Default: it waits until all members have finished. */
   readonly timeoutMs?: number;
   /** Called several times a second. */
@@ -23,8 +28,10 @@ export interface PurgeReport {
   readonly members: readonly PurgedMember[];
   /** The directories and buckets of the automatic backups. Their older backups may still hold the values. */
   readonly backups: readonly string[];
-  /** The addresses of this cluster's standbys, and of its source or its old primary. Each needs its own purge. */
+  /** The addresses of this cluster's standbys, or of its source. Each needs its own purge. */
   readonly otherClusters: readonly string[];
+  /** The address of the cluster that this one has replaced, if that does not follow it. No deletion reaches that cluster. */
+  readonly oldPrimary?: string;
 }
 
 export interface PurgedMember {
@@ -52,9 +59,10 @@ export async function runPurge(core: ClientCore, options: PurgeOptions): Promise
     timeoutMs: Math.max(1, Math.min(msMax, endMs - clock.monotonicMs())),
     ...(signal !== undefined && { signal }),
   });
+  const revision = await purgeableRevision(core, name, checkRevision(options.revision), options, limited);
   const { oldestRevision, index } = await core.send(
     name,
-    { type: "purge", revision: checkRevision(options.revision) },
+    { type: "purge", revision },
     (payload) => ({ oldestRevision: payload.varint(), index: payload.varint() }),
     limited(options.timeoutMs ?? core.timeoutMs),
   );
@@ -119,12 +127,14 @@ function reportOf(nodes: readonly NodeStatus[], oldestRevision: number, index: n
     const waitsFor = step === "finished" ? undefined : step === "behind" ? problems?.[0] : purge?.waitsFor;
     return { nodeId: nodeId!, address, step, waitsFor, oldCopies: purge?.oldCopies ?? [] };
   });
-  const { other, standbys = [] } = clusterRoleOf(nodes) ?? {};
+  const { role, other, standbys = [] } = clusterRoleOf(nodes) ?? {};
+  const source = role === "following" && other !== undefined ? [other] : [];
   return {
     oldestRevision,
     members,
     backups: [...new Set(nodes.flatMap(({ backup }) => backup?.to ?? []))],
-    otherClusters: [...new Set([...standbys, ...(other ? [other] : [])].map(({ address }) => address))],
+    otherClusters: [...new Set([...standbys, ...source].map(({ address }) => address))],
+    ...(role === "primary" && other !== undefined && { oldPrimary: other.address }),
   };
 }
 

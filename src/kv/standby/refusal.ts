@@ -4,8 +4,8 @@ import type { Status } from "../result-status.ts";
 import { clusterLogin } from "../users/login.ts";
 import { isSelfFenced, type RoleRecord } from "./role-record.ts";
 
-/** Whether only a primary applies this command. `principal` is its sender's. */
-export function needsPrimary(command: LogCommand, principal: number | undefined): boolean {
+/** Whether a cluster with this role applies the command only if it is a primary. `principal` is the sender's. */
+export function needsPrimary(command: LogCommand, principal: number | undefined, role: RoleRecord): boolean {
   const { type } = command;
   switch (type) {
     case "put":
@@ -20,8 +20,9 @@ export function needsPrimary(command: LogCommand, principal: number | undefined)
       return principal !== clusterLogin.principal;
     case "users":
       return principal !== clusterLogin.principal || command.change.type === "change-own-password";
-    // Each cluster purges its own files.
+    // A standby purges its own files. A cluster that gets no deletions would keep the value, and lose only its history.
     case "purge":
+      return role.role !== "following" || haltOf(role) !== undefined;
     case "clock":
     case "boots":
     case "level":

@@ -217,10 +217,23 @@ test("a purge up to a revision keeps the later history, and refuses a future rev
   await stage.wait(admin.put("later", "2"));
   expect(await stage.rejectionOf(stage.purge({ revision: revision + 2 }))).toMatchObject({
     code: "ErrRevision",
+    message: expect.stringContaining(`does not exist yet; the current revision is ${revision + 1}`),
   });
   expect((await stage.wait(stage.purge({ revision }))).oldestRevision).toBe(revision);
   expect(await stage.wait(admin.get("later", { revision }))).toBe("1");
   expect((await stage.wait(stage.purge({ revision: 1 }))).oldestRevision).toBe(revision);
+  await stage.expectClean();
+});
+
+test("a purge does not wait for a snapshot that its member has installed", async () => {
+  const stage = await Stage.planted();
+  const late = stage.follower;
+  await late.stop();
+  await stage.rejectionOf(stage.purge({ timeoutMs: 3000 }));
+  late.start();
+  await stage.until(() => (purgeOf(late)?.finishedIndex ?? 0) > 0, "it has finished");
+  expect(late.lines.join()).toContain("Fetching the state");
+  await stage.wait(stage.purge({ timeoutMs: 10_000 }));
   await stage.expectClean();
 });
 

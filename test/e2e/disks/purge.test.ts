@@ -2,18 +2,22 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type KVClient, operations, type PurgedMember } from "../../../src/client/kv-client.ts";
+import { ClientCore } from "../../../src/client/client-core.ts";
+import { clientEndsOf, type KVClient, operations, type PurgedMember } from "../../../src/client/kv-client.ts";
+import { realEnv } from "../../../src/env/real-env.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { hangMs, until } from "../../support/wait.ts";
 import {
   awaitFollowing,
+  awaitRole,
+  awaitTrouble,
   killAll,
   patient,
-  restartAll,
   Sites,
   says,
   startAll,
+  startPair,
   writeMeanwhile,
 } from "../standby/sites.ts";
 
@@ -147,11 +151,9 @@ test("the source names its standby, which goes on following, and is purged by th
   await using sites = new Sites({ limits });
   const { source, standby } = sites;
   const { atStandby } = await sites.start();
-  // The source would keep the feed of the first copy for 30 s, and the purge would wait for that.
-  await restartAll(source);
-  await awaitFollowing(standby);
   const client = await plant(source);
-  const { stdout, stderr } = await source.cli(["compact", "--purge"], patient);
+  // Shorter than the 30 s after which the source would drop the idle feed of the seed.
+  const { stdout, stderr } = await source.cli(["compact", "--purge", "--timeout", "20s"], patient);
   expect(stderr).toContain(
     `the cluster kvraft://${standby.address(0)}: run "kvraft compact --purge ${stdout.trim()}" there too`,
   );
@@ -166,6 +168,78 @@ test("the source names its standby, which goes on following, and is purged by th
   await awaitFollowing(standby);
   expect(await atStandby.get("after")).toBe("1");
 });
+
+test("a purge compacts nothing while a standby restarts, and continues when that has caught up", async () => {
+  await using sites = new Sites({ limits });
+  const { source, standby } = sites;
+  await sites.start();
+  await killAll(standby);
+  const client = await plant(source);
+  const late = await source.cli(["compact", "--purge", "--timeout", "2s"], patient);
+  expect(late.stderr).toMatch(
+    new RegExp(
+      `nothing was changed: the standby kvraft://${standby.address(0)} must catch up.*--skip-standbys`,
+    ),
+  );
+  const waits = Promise.withResolvers<unknown>();
+  const purging = client.purge({ onStandbyWait: waits.resolve });
+  expect(await waits.promise).toEqual([`kvraft://${standby.address(0)}`]);
+  startAll(standby);
+  await purging;
+  await awaitFollowing(standby);
+  expect(filesWithSecret(source)).toEqual([]);
+});
+
+test("a standby that was skipped halts, and then refuses a purge", async () => {
+  await using sites = new Sites({ limits });
+  const { source, standby } = sites;
+  await sites.start((client) => client.put("password", secret));
+  await killAll(standby);
+  await plant(source);
+  // The source would keep the feed of the killed standby for a while.
+  await source.cli(["compact", "--purge", "--skip-standbys", "--timeout", "2s"], patient);
+  startAll(standby);
+  await awaitTrouble(standby, "diverged");
+  expect((await standby.cli(["compact", "--purge"], patient)).stderr).toMatch(
+    /nothing was changed: this standby has halted/,
+  );
+  expect(await codeOfBarePurge(standby)).toBe("ErrStandby");
+});
+
+test("a standby that cannot catch up refuses a purge, and so does an old primary that is fenced", async () => {
+  await using pair = await startPair();
+  const { source, standby, atSource } = pair;
+  const first = await atSource.put("password", secret);
+  await awaitFollowing(standby);
+  pair.isCut = true;
+  await atSource.put("password", "changed");
+  expect((await standby.cli(["compact", "--purge", "--timeout", "2s"], patient)).stderr).toMatch(
+    /nothing was changed: this standby may lack the latest deletions/,
+  );
+  await standby.cli(["standby", "promote", "--force", "--yes"], patient);
+  await killAll(source);
+  pair.isCut = false;
+  startAll(source);
+  await awaitRole(source, "the fence", ({ role }) => role === "fenced");
+  expect((await source.cli(["compact", "--purge"], patient)).stderr).toMatch(
+    /nothing was changed: this cluster is fenced.*move their data directories aside/,
+  );
+  expect(await codeOfBarePurge(source)).toBe("ErrFenced");
+  expect(await atSource.get("password", { revision: first })).toBe(secret);
+  const { stderr } = await standby.cli(["compact", "--purge"], patient);
+  expect(stderr).toContain(`the old primary kvraft://${source.address(0)}: `);
+  expect(stderr).not.toContain("there too");
+});
+
+/** Sends the command without the checks of `purge`, as if the role had changed after them. */
+async function codeOfBarePurge(cluster: Cluster): Promise<unknown> {
+  const env = realEnv();
+  const core = new ClientCore(clientEndsOf([{ host: "127.0.0.1", port: cluster.ports[0] }], env), { env });
+  return core
+    .send("purge", { type: "purge", revision: 0 }, () => "OK", { timeoutMs: 3000 })
+    .catch(({ code }) => code)
+    .finally(() => core.close());
+}
 
 test("a purge frees the space of 100 deleted values of 1 MB", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });

@@ -4,7 +4,11 @@ import { edit, searchCanaries } from "./canary-search.ts";
 /** The search begins with `seed`, which has found the fault the last time. */
 export const canaries = {
   "apply takes a write that was proposed before the fence": {
-    ...edit("kv/state-machine", 'state.role.role !== "primary" && needsPrimary(command, principal)', "false"),
+    ...edit(
+      "kv/state-machine",
+      'state.role.role !== "primary" && needsPrimary(command, principal, state.role)',
+      "false",
+    ),
     seed: 29,
     noticed: /^each state is one of the primary|^a promotion loses nothing/,
   },
