@@ -3,7 +3,14 @@ import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { additionOf, type CounterBounds, checkLimit } from "../arguments/given-numbers.ts";
-import { type GivenRange, isRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
+import {
+  type GivenRange,
+  isRange,
+  keyOf,
+  rangeOf,
+  rangeToDelete,
+  rangeToScan,
+} from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type FoundRecord, RecordOfKey, ScannedRecord } from "../reads/scanned-record.ts";
 import { withRemainingTime } from "../remaining-time.ts";
@@ -34,12 +41,21 @@ export const operations = {
     return new Operation(asked, recordOf(asked.key));
   },
 
-  /** Reads the keys of a range. With `keysOnly`, it reads no values, and the records have only a key. */
-  range(range: GivenRange & { readonly limit?: number; readonly keysOnly?: boolean }): Operation<FoundRange> {
+  /**
+   * Reads the keys of a range. `after` continues after the last key of a page. With `keysOnly`, it reads no values, and the
+   * records have only a key.
+   */
+  range(
+    range: GivenRange & {
+      readonly after?: GivenBytes | undefined;
+      readonly limit?: number;
+      readonly keysOnly?: boolean;
+    },
+  ): Operation<FoundRange> {
     if (isRange(range)) checkOptions("read the range", range, optionsOf.rangeOperation);
     const reads = range.keysOnly === true ? "keys" : "records";
     return new Operation(
-      { type: "range", range: rangeOf(range), reads, limit: checkLimit(range.limit) },
+      { type: "range", range: rangeToScan(range), reads, limit: checkLimit(range.limit) },
       ({ rows = [], hasMore = false }, context) => ({ records: recordsOf(rows, context), hasMore }),
     );
   },

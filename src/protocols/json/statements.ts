@@ -1,6 +1,7 @@
 /** The conditions and operations of a transaction in JSON: the schema of each, and what it means. */
 import { type Static, type TObject, type TProperties, type TSchema, Type } from "@sinclair/typebox";
 import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
+import { rangeAfter } from "../../client/arguments/given-range.ts";
 import { ambiguityOf } from "../../client/writes/ambiguous-conditions.ts";
 import { operations as ofLibrary } from "../../client/writes/operations.ts";
 import { durationPattern } from "../../config/units.ts";
@@ -166,10 +167,22 @@ export const jsonOperations: readonly JsonStatement<TxnOperation>[] = [
   statement("get", key, (_, given): TxnOperation => ({ type: "get", key: needed(given, "key") })),
   statement(
     "list",
-    { ...range, keys: Optional(truth), count: Optional(truth), limit: Optional(whole(1)) },
+    {
+      ...range,
+      ...givenBytes("after"),
+      keys: Optional(truth),
+      count: Optional(truth),
+      limit: Optional(whole(1)),
+    },
     ({ keys, count, limit = 0 }, given): TxnOperation => {
       const reads = count ? "count" : keys ? "keys" : "records";
-      return { type: "range", range: rangeOf(given) ?? rangeWithin(), reads, limit };
+      const [all, after] = [rangeOf(given) ?? rangeWithin(), given.bytes("after")];
+      return {
+        type: "range",
+        range: after === undefined ? all : rangeAfter(all, after, false),
+        reads,
+        limit,
+      };
     },
   ),
   statement(

@@ -37,7 +37,7 @@ export function parseTransaction(content: Bytes, path?: string): Transaction {
 }
 
 const forms = new Map(
-  ["key", "value", "operand", "prefix", "start", "end"].map((name) => [name, formsOf(name)]),
+  ["key", "value", "operand", "prefix", "start", "end", "after"].map((name) => [name, formsOf(name)]),
 );
 
 class TransactionReader {

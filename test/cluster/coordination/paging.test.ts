@@ -1,10 +1,21 @@
 // Goal: every call of a collection takes arrays, and pages neither lose nor repeat a key, also among invalid values.
 import { expect, test } from "bun:test";
 import { z } from "zod";
+import { operations } from "../../../src/client/kv-client.ts";
 import { eachSeedLater } from "../../support/seed.ts";
 import { errorOf, onStage } from "./stage.ts";
 
 const keysOf = (rows) => rows.map((row) => row.keyText ?? row.key);
+
+test(
+  "a range of a transaction continues after a key, also in a namespace",
+  onStage(async ({ client }) => {
+    const app = client.namespace("app/");
+    for (const key of ["a", "b", "c", "d"]) await app.put(key, "");
+    const { results } = await app.transaction().then(operations.range({ after: "a", limit: 2 }));
+    expect([keysOf(results[0].records), results[0].hasMore]).toEqual([["b", "c"], true]);
+  }),
+);
 
 test(
   "every call of a collection takes an array",

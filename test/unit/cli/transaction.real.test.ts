@@ -243,6 +243,7 @@ describe("a transaction in JSON", () => {
         { type: "get", key: "no" },
         { type: "list", prefix: "a", keys: true, limit: 1 },
         { type: "list", count: true },
+        { type: "list", after: "alice", end: "c", keys: true },
         { type: "delete", key: "alice" },
         { type: "txn", if: [{ type: "missing", key: "alice" }], else: [{ type: "delete", prefix: "b" }] },
       ],
@@ -259,6 +260,7 @@ describe("a transaction in JSON", () => {
         null,
         { records: [{ key: "alice" }], hasMore: false },
         { count: 3 },
+        { records: [{ key: "bob" }], hasMore: false },
         { deleted: 1 },
         { branch: "else", results: [{ deleted: 1 }] },
       ],
@@ -299,7 +301,7 @@ describe("a transaction in JSON", () => {
     [
       '{"then": [{"type": "list", "zzzzzz": 1}]}',
       'unknown field "zzzzzz", wanted one of: type, prefix, prefixBase64, prefixHex, start, startBase64, startHex, ' +
-        "end, endBase64, endHex, keys, count, limit\n",
+        "end, endBase64, endHex, after, afterBase64, afterHex, keys, count, limit\n",
     ],
     ['{"then": [{"type": "delete", "prefix": ""}]}', "delete found an empty prefix, which means all keys"],
     [`{"then": ${"[".repeat(100_000)}`, "objects and lists are nested more than 64 deep"],
