@@ -171,11 +171,12 @@ test("a watch from the future waits, outlasts kill -9 of all servers, and ends w
   const at = (await client.put("f", "old")) + 2;
   const watch = start("f", `--from=${at}`);
   await watch.see(`the watch waits for revision ${at}`);
-  for (const value of ["early", "first"]) await client.put("f", value);
-  await watch.see("first");
   const onChange = start("f", "--on-change", "echo", "it runs");
   const observer = startCommand("elect", "--observe", "job");
   await Promise.all([onChange.see("it runs"), observer.see("no leader")]);
+  for (const value of ["early", "first"]) await client.put("f", value);
+  // The first run comes before the watch is open, so only the second shows that the command has started.
+  await Promise.all([watch.see("first"), onChange.see("it runs\nit runs")]);
   for (const index of cluster.ports.keys()) await cluster.kill9(index);
   await watch.see("the watch looks for a server");
   // The first line has the cause of one connection's end. A later one has the present cause at all servers.
