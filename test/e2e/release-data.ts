@@ -1,6 +1,7 @@
 import { expect } from "bun:test";
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { idempotencyOption } from "../../src/client/call-options.ts";
 import { binary } from "../support/processes/binary.ts";
 
 export const releases = join(import.meta.dir, "releases");
@@ -14,6 +15,12 @@ export function copyReleaseData(version: string, name: string, to: string): void
   mkdirSync(join(to, "standby-seed"), { recursive: true });
   for (const file of ["reserve-running", "reserve-start"])
     writeFileSync(join(to, "standby-seed", file), new Uint8Array(2 * 2 ** 20).fill(0xa5));
+}
+
+/** Increments a counter with a bound, under an idempotency key that follows from its name. */
+export function incrementOnce(client, name: string): Promise<bigint> {
+  const idempotency = { key: Buffer.alloc(16, name), fingerprint: Buffer.alloc(8) };
+  return client.increment(name, 1, { max: 5, [idempotencyOption]: idempotency });
 }
 
 /** Runs the `count` commands of a migration that kvraft has printed, as a shell would. */

@@ -8,7 +8,7 @@ import { version } from "../../../package.json";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { releases } from "../release-data.ts";
+import { incrementOnce, releases } from "../release-data.ts";
 
 const tenYearsMs = 3650 * 86_400_000;
 
@@ -16,9 +16,11 @@ try {
   const made = temporaryDirectory();
   await using cluster = await Cluster.start({
     nodes: 1,
+    etcd: {},
     backup: { to: join(made, "chain"), continuous: "1s" },
   });
   const client = cluster.client({ timeoutMs: 60_000 });
+  await client.purge();
   await awaitSaved(client, 1);
   const keyFile = join(made, "backup.key");
   await cluster.cli(["snapshot", "keygen", keyFile]);
@@ -42,6 +44,9 @@ try {
   for (const key of ["again", "key3"]) await client.delete(key);
   await client.put("again", "born again");
   await client.users.add("anna", null);
+  await client.users.add("berta", "the older password");
+  await client.users.rotatePassword("berta", "the newer password");
+  await incrementOnce(client, "stored");
   await client.put("expiring", "1", { ttlMs: tenYearsMs });
   const lease = await client.leases.grant({ id: "00000000000000ab", ttlMs: tenYearsMs });
   await awaitBoth(await client.put("leased", "1", { lease }));
@@ -54,6 +59,11 @@ try {
   await cluster.stop(0);
   cluster.restart(0);
   await client.delete("key5");
+  await incrementOnce(client, "logged");
+  await fetch(`${cluster.etcdUrls[0]}/v3/kv/put`, {
+    method: "POST",
+    body: JSON.stringify({ key: btoa("tagged") }),
+  });
   await awaitBoth(await client.put("later", "only in the log"));
   await cluster.kill9(0);
   keep(cluster, "folder");

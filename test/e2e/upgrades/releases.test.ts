@@ -7,7 +7,13 @@ import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { ServerProcess } from "../../support/processes/server-process.ts";
 import { until } from "../../support/wait.ts";
-import { copyReleaseData, releases, runPrintedCommands, upgradableReleases } from "../release-data.ts";
+import {
+  copyReleaseData,
+  incrementOnce,
+  releases,
+  runPrintedCommands,
+  upgradableReleases,
+} from "../release-data.ts";
 
 afterAll(cleanUp);
 
@@ -81,6 +87,22 @@ for (const version of upgradableReleases)
 
 const releasesFrom = (first: string) =>
   upgradableReleases.filter((each) => Bun.semver.order(each, first) >= 0);
+
+for (const version of releasesFrom("0.16.0"))
+  test(`a data directory of version ${version} keeps what level 9 adds`, async () => {
+    const [directory, port] = [temporaryDirectory(), freePorts(1)[0]!];
+    copyReleaseData(version, "folder", join(directory, "old"));
+    const server = serverWith(directory, port, join(directory, "old"));
+    server.start();
+    const connect = (login = {}) => makeKVClient(`127.0.0.1:${port}`, { timeoutMs: 20_000, ...login });
+    await using client = connect();
+    expect([await incrementOnce(client, "stored"), await incrementOnce(client, "logged")]).toEqual([1n, 1n]);
+    for (const password of ["the older password", "the newer password"]) {
+      await using berta = connect({ user: "berta", password });
+      expect(await berta.get("tagged")).toBe("");
+    }
+    expect(await server.stop()).toBe(0);
+  });
 
 for (const version of releasesFrom("0.9.0"))
   test(`a standby of version ${version} goes on following its source, and is promoted`, async () => {
