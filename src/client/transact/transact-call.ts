@@ -44,6 +44,9 @@ export interface TransactContext {
 /** A call of this age tries again without a pause. */
 const starvingMs = 3500;
 
+/** Node.js may fire a timer this much too early. */
+const earlyTimerMs = 3;
+
 const name = "run the transaction";
 
 /** Ends an attempt after which the function runs again. Only the diagnostics channel shows it. */
@@ -127,7 +130,7 @@ export class TransactCall<Result> {
       return await abandonable(this.#context.core.scope, name, running, rest, late);
     } catch (error) {
       attempt.discard();
-      if (!hasCode(error, "Deadline") || this.#nowMs < this.#deadlineMs - 1) throw error;
+      if (!hasCode(error, "Deadline") || this.#nowMs < this.#deadlineMs - earlyTimerMs) throw error;
       // A read has the same deadline, and its error says what is wrong with the servers. A compaction is no such fault.
       const failure = await Promise.race([attempt.failure, Promise.allSettled(attempt.reads)]).then(
         () => error,

@@ -605,6 +605,25 @@ describe("an attempt that ends leaves no unhandled rejection", () => {
   );
 
   test(
+    "and a timeout names the outage, also if the timer fires a little early",
+    onStage(async ({ program, sleep }) => {
+      const other = await program();
+      const work = async (tx) => {
+        await tx.get("a");
+        other.holdAnswers();
+        await sleep(10);
+        const read = tx.get("b");
+        await sleep(10);
+        other.pausedMs = -2;
+        await read;
+      };
+      expect((await errorOf(other.client.transact(work, { timeoutMs: 200 }))).message).toStartWith(
+        "Cannot get",
+      );
+    }),
+  );
+
+  test(
     "and a timeout after compactions names them",
     onStage(async ({ client, sleep }) => {
       const work = async (tx) => {
