@@ -79,7 +79,9 @@ describe.skipIf(!canMakeMachines)("a cluster from init", () => {
     await db2.start("kvraft.yml --join db1:5001");
     await db2.waitForLog(" ready:");
     expect(
-      await db2.run(`kvraft member add db2:5001 ${patiently} &> /dev/null; kvraft get secret --stale -e db2`),
+      await db2.run(
+        `kvraft member add db2:5001 ${patiently} &> /dev/null; kvraft get secret --stale -e db2 2> /dev/null`,
+      ),
     ).toEndWith(`${secret}\n`);
     expect(await db1.run("kvraft health")).toContain("2 of 2");
   }, 120_000);
