@@ -36,7 +36,7 @@ export interface RequestOptions extends Pick<RequestInit, "body" | "signal"> {
 }
 
 /** Longer than the server's own timeout, so that the server's explanation arrives first. */
-const answerMsMax = 15_000;
+export const answerMsMax = 15_000;
 /** The media types of the API. The login page of a proxy also has the status 200, and must not count as a success. */
 const ownTypes = /^(application\/(json|octet-stream|vnd\.sqlite3)|text\/event-stream)/;
 const notFromKvraft = "The answer is not from kvraft. A proxy may be in the way.";

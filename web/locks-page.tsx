@@ -212,7 +212,7 @@ function Revocation({ title, id, locks }: { title: string; id: string; locks: re
       class="quiet danger"
       label="Revoke"
       title={title}
-      submit={() => write("DELETE", `leases/${id}`)}
+      submit={(_, caller) => write(caller, "DELETE", `leases/${id}`)}
     >
       {locks.map((lock) => (
         <p key={keyIn(lock, "name")}>

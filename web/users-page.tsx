@@ -8,7 +8,7 @@ import { endLogin, jsonBody, request, unreadable } from "./api.ts";
 import { ChangeButton, DialogButton, Field, Select, type Submit } from "./parts/controls.tsx";
 import { Card, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { type Loaded, useLoad } from "./parts/use-load.ts";
-import { write, writeOnce } from "./write.ts";
+import { type Caller, write, writeOnce } from "./write.ts";
 
 interface User {
   readonly name: string;
@@ -25,8 +25,9 @@ const admin = "admin";
 
 const everyMs = 2_000;
 
-const post = (path: string, body: object) => write("POST", path, jsonBody(body));
-const sendPassword = (method: string, path: string, body: object) => writeOnce(method, path, jsonBody(body));
+const post = (caller: Caller, path: string, body: object) => write(caller, "POST", path, jsonBody(body));
+const sendPassword = (caller: Caller, method: string, path: string, body: object) =>
+  writeOnce(caller, method, path, jsonBody(body));
 
 const pathOf = (...parts: string[]) => parts.map(encodeURIComponent).join("/");
 
@@ -89,7 +90,7 @@ function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
                   key={role}
                   text={role}
                   owner={name}
-                  revoke={() => write("DELETE", pathOf("users", name, "roles", role))}
+                  revoke={(_, caller) => write(caller, "DELETE", pathOf("users", name, "roles", role))}
                 />
               )),
             Actions: (user) => (
@@ -117,7 +118,7 @@ function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
                       key={describePermission(permission)}
                       text={describePermission(permission)}
                       owner={name}
-                      revoke={() => post(pathOf("roles", name, "revoke"), permission)}
+                      revoke={(_, caller) => post(caller, pathOf("roles", name, "revoke"), permission)}
                     />
                   )),
             Actions: (role) => role.name !== admin && <RoleActions {...role} />,
@@ -136,8 +137,8 @@ function NewUser() {
       label="New user"
       title="New user"
       verb="Add"
-      submit={async (field) =>
-        sendPassword("POST", "users", { name: field("name"), password: passwordIn(field) })
+      submit={async (field, caller) =>
+        sendPassword(caller, "POST", "users", { name: field("name"), password: passwordIn(field) })
       }
     >
       <Field label="Name" name="name" required />
@@ -147,8 +148,11 @@ function NewUser() {
 }
 
 function OwnPassword() {
-  const submit: Submit = async (field) => {
-    await sendPassword("PUT", "auth/password", { present: field("present"), password: passwordIn(field) });
+  const submit: Submit = async (field, caller) => {
+    await sendPassword(caller, "PUT", "auth/password", {
+      present: field("present"),
+      password: passwordIn(field),
+    });
     endLogin("You have changed your password; log in with the new one");
   };
   return (
@@ -178,7 +182,7 @@ function NewRole() {
       label="New role"
       title="New role"
       verb="Add"
-      submit={(field) => post("roles", { name: field("name") })}
+      submit={(field, caller) => post(caller, "roles", { name: field("name") })}
     >
       <Field label="Name" name="name" required />
     </ChangeButton>
@@ -222,7 +226,7 @@ function Deletion({ kind, name }: { kind: "user" | "role"; name: string }) {
       class="quiet danger"
       label="Delete"
       title={`Delete ${kind} ${name}`}
-      submit={() => write("DELETE", pathOf(`${kind}s`, name))}
+      submit={(_, caller) => write(caller, "DELETE", pathOf(`${kind}s`, name))}
     >
       <p>You cannot undo this.</p>
     </ChangeButton>
@@ -236,7 +240,7 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
         class="quiet"
         label="Grant"
         title={`Grant a role to ${name}`}
-        submit={(field) => write("PUT", pathOf("users", name, "roles", field("role")))}
+        submit={(field, caller) => write(caller, "PUT", pathOf("users", name, "roles", field("role")))}
       >
         <Select label="Role" name="role" options={otherRoles} />
       </ChangeButton>
@@ -245,8 +249,8 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
         label="Password"
         verb="Change"
         title={`Password of ${name}`}
-        submit={async (field) =>
-          sendPassword("PUT", pathOf("users", name, "password"), { password: passwordIn(field) })
+        submit={async (field, caller) =>
+          sendPassword(caller, "PUT", pathOf("users", name, "password"), { password: passwordIn(field) })
         }
       >
         <PasswordFields />
@@ -257,7 +261,8 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
 }
 
 function RoleActions({ name, permissions }: Role) {
-  const grant = (permission: Permission) => post(pathOf("roles", name, "grant"), permission);
+  const grant = (caller: Caller, permission: Permission) =>
+    post(caller, pathOf("roles", name, "grant"), permission);
   return (
     <>
       <DialogButton

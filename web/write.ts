@@ -1,5 +1,13 @@
 /** Sends the requests that change data, and never reports as failed a change that may have been made. */
-import { ApiError, hasStatus, isOutage, type RequestOptions, request, tokenOfTab } from "./api.ts";
+import {
+  ApiError,
+  answerMsMax,
+  hasStatus,
+  isOutage,
+  type RequestOptions,
+  request,
+  tokenOfTab,
+} from "./api.ts";
 import { hexOf } from "./byte-text.ts";
 
 const idempotencyLevel = 9;
@@ -29,43 +37,80 @@ function mayBeApplied(error: unknown): error is ApiError {
 /** A proxy that sends its own page, such as its login form, waits for the user. */
 const isWorthRepeating = (error: ApiError): boolean => isOutage(error) && error.status !== 200;
 
+/** The action on whose behalf a write is sent. */
+export interface Caller {
+  /** Aborts when the user cancels the action or leaves it. */
+  readonly signal: AbortSignal;
+  /** Says why the write is being repeated. */
+  repeating(cause: Error): void;
+  /** Says that the write has succeeded after `signal` has aborted. */
+  savedLate(): void;
+}
+
+/** A first attempt is never aborted: its answer tells the outcome, and a write of several transactions would stop halfway. */
+async function attempt(
+  caller: Caller,
+  method: string,
+  path: string,
+  options: RequestOptions,
+): Promise<Response> {
+  if (caller.signal.aborted) throw new Error("You have left before the console has sent all of the change.");
+  const response = await request(method, path, options);
+  if (caller.signal.aborted) caller.savedLate();
+  return response;
+}
+
 /**
  * Sends a write that takes no idempotency key: one with a password, or one of several transactions. Throws an
  * UnknownOutcome, or an ApiError if nothing has changed.
  */
-export function writeOnce(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
-  return request(method, path, options).catch((error) => {
+export function writeOnce(
+  caller: Caller,
+  method: string,
+  path: string,
+  options: RequestOptions = {},
+): Promise<Response> {
+  return attempt(caller, method, path, options).catch((error) => {
     throw mayBeApplied(error) ? new UnknownOutcome(error) : error;
   });
 }
 
 /** Like `writeOnce`, but finds out an unknown outcome by repeating the write with its idempotency key, if the cluster can. */
-export async function write(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
-  if (featureLevel < idempotencyLevel) return writeOnce(method, path, options);
+export async function write(
+  caller: Caller,
+  method: string,
+  path: string,
+  options: RequestOptions = {},
+): Promise<Response> {
+  if (featureLevel < idempotencyLevel) return writeOnce(caller, method, path, options);
   // A page without TLS has no crypto.randomUUID.
   const key = hexOf(crypto.getRandomValues(new Uint8Array(16)));
-  const send = () =>
-    request(method, path, { ...options, headers: { ...options.headers, "Idempotency-Key": key } });
+  const keyed = { ...options, headers: { ...options.headers, "Idempotency-Key": key } };
   const token = tokenOfTab();
   let error: ApiError;
   try {
-    return await send();
+    return await attempt(caller, method, path, keyed);
   } catch (first) {
     if (!mayBeApplied(first)) throw first;
     error = first;
   }
+  const { signal } = caller;
   for (
     const endMs = performance.now() + repeatingMsMax;
-    isWorthRepeating(error) && performance.now() < endMs;
+    isWorthRepeating(error) && performance.now() < endMs && !signal.aborted;
   ) {
+    caller.repeating(error);
     await new Promise((resolve) => setTimeout(resolve, repeatEveryMs));
     // A key belongs to its user, so another user's repeat would be a second write.
-    if (tokenOfTab() !== token) break;
+    if (signal.aborted || tokenOfTab() !== token) break;
     try {
-      return await send();
+      return await request(method, path, {
+        ...keyed,
+        signal: AbortSignal.any([signal, AbortSignal.timeout(answerMsMax)]),
+      });
     } catch (next) {
       if (finalStatuses.some((status) => hasStatus(next, status))) throw next;
-      error = next as ApiError;
+      if (!signal.aborted) error = next as ApiError;
     }
   }
   throw new UnknownOutcome(error);

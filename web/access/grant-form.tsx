@@ -1,8 +1,9 @@
 import { useState } from "preact/hooks";
 import { unescaped } from "../byte-text.ts";
-import { Choice, Field, Form } from "../parts/controls.tsx";
+import { Choice, Field, Form, type Submit } from "../parts/controls.tsx";
 import { Answer } from "../parts/layout.tsx";
 import { useIsMounted } from "../parts/use-action.ts";
+import type { Caller } from "../write.ts";
 import { grantWarningsOf, isOfAllKeys } from "./grant-warnings.ts";
 import type { Permission } from "./rights.ts";
 
@@ -29,7 +30,7 @@ function permissionOf(entered: Entered): Permission {
 interface GrantProps {
   /** The permissions that the role has. */
   readonly present: readonly Permission[];
-  readonly grant: (permission: Permission) => Promise<unknown>;
+  readonly grant: (caller: Caller, permission: Permission) => Promise<unknown>;
   readonly close: () => void;
 }
 
@@ -42,9 +43,9 @@ export function GrantForm({ present, grant, close }: GrantProps) {
   const permission = permissionOf(entered);
   const warnings = grantWarningsOf(permission, present);
   const isWarned = warned === entered;
-  const submit = async (): Promise<void> => {
+  const submit: Submit = async (_, caller) => {
     if (warnings.length > 0 && !isWarned) return setWarned(entered);
-    await grant(permission);
+    await grant(caller, permission);
     if (isMounted()) close();
   };
   const confirmation = isOfAllKeys(permission) ? "Grant all keys" : "Grant anyway";

@@ -5,7 +5,8 @@ import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror
 import { Compartment } from "@codemirror/state";
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
-import { exactText, startOf } from "./exact-text.ts";
+import { byteOrderMark } from "../byte-text.ts";
+import { exactFiles, exactText } from "./exact-text.ts";
 import type { Format } from "./formats.ts";
 
 const languages = { JSON: json(), YAML: yaml() };
@@ -37,19 +38,25 @@ function markOf(code: number, description: string | null, symbol: string): HTMLE
 /** Ctrl+Enter and Tab are not bound, so that they save the form and move the focus. */
 const keys = [...standardKeymap, ...historyKeymap];
 
-/** CodeMirror for one value. */
+interface Listener {
+  changed(text: string): void;
+  refused(error: Error): void;
+}
+
+/** CodeMirror for one value. A byte order mark stays out of the document, where gestures would move or delete it. */
 export class CodeEditor {
   readonly #view: EditorView;
   readonly #language = new Compartment();
+  readonly #mark: string;
 
-  constructor(host: HTMLElement, text: string, changed: (text: string) => void) {
+  constructor(host: HTMLElement, text: string, { changed, refused }: Listener) {
+    this.#mark = text[0] === byteOrderMark && text[1] !== byteOrderMark ? byteOrderMark : "";
     // In a shadow root, CodeMirror builds its style sheet by script. The Content-Security-Policy refuses a style element.
     const root = host.attachShadow({ mode: "open" });
     this.#view = new EditorView({
       root,
       parent: root,
-      doc: text,
-      selection: { anchor: startOf(text) },
+      doc: text.slice(this.#mark.length),
       extensions: [
         this.#language.of([]),
         theme,
@@ -59,17 +66,27 @@ export class CodeEditor {
         history(),
         bracketMatching(),
         exactText,
+        exactFiles(refused),
         keymap.of(keys),
         EditorView.lineWrapping,
         EditorView.contentAttributes.of({ "aria-label": "Value", tabindex: "0" }),
-        EditorView.updateListener.of(({ docChanged, state }) => docChanged && changed(state.doc.toString())),
+        EditorView.updateListener.of(
+          ({ docChanged, state }) => docChanged && changed(this.#withMark(state.doc.toString())),
+        ),
       ],
     });
   }
 
+  /** An emptied value has no mark, and a pasted text that brings its own gets no second one. */
+  #withMark(text: string): string {
+    return text === "" || text.startsWith(byteOrderMark) ? text : this.#mark + text;
+  }
+
   /** Replaces the text in a step that the user can undo. */
   replace(text: string): void {
-    this.#view.dispatch({ changes: { from: 0, to: this.#view.state.doc.length, insert: text } });
+    this.#view.dispatch({
+      changes: { from: 0, to: this.#view.state.doc.length, insert: text.slice(this.#mark.length) },
+    });
   }
 
   highlight(format: Format | undefined): void {

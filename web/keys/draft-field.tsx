@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Bytes, hexOf, indentedJson, parseHex, plainTextOf, utf8 } from "../byte-text.ts";
+import { type Bytes, byteOrderMark, hexOf, indentedJson, parseHex, plainTextOf, utf8 } from "../byte-text.ts";
 import type { CodeEditor, Format } from "../editor/main.ts";
 import { Button, Choice } from "../parts/controls.tsx";
 import { Answer } from "../parts/layout.tsx";
@@ -28,9 +28,12 @@ export function DraftField({ script, draft, format, change }: DraftProps) {
   const language = form === "Hex" ? undefined : (format ?? (/^\s*[{[]/.test(text) ? "JSON" : undefined));
   // Each form has an editor of its own, so that no undo brings hexadecimal digits into a text.
   useLayoutEffect(() => {
-    const own = new script.CodeEditor(host.current!, text, (text) => {
-      change({ form, text });
-      setError(undefined);
+    const own = new script.CodeEditor(host.current!, text, {
+      changed(text) {
+        change({ form, text });
+        setError(undefined);
+      },
+      refused: setError,
     });
     editor.current = own;
     own.focus();
@@ -51,12 +54,12 @@ export function DraftField({ script, draft, format, change }: DraftProps) {
     const indented = indentedJson(text);
     if (indented === undefined)
       setError(new Error(`This is not valid JSON. ${script.problemOf("JSON", text)}.`));
-    else editor.current!.replace(indented);
+    else editor.current!.replace(indented + (/\r?\n$/.exec(text)?.[0] ?? ""));
   };
   return (
     <div class="draft">
       <div class="head">
-        <span>Value</span>
+        <span>Value{text.startsWith(byteOrderMark) && ", after a byte order mark"}</span>
         {language === "JSON" && (
           <Button class="quiet" onClick={indent}>
             Format JSON

@@ -1,15 +1,14 @@
 import { useState } from "preact/hooks";
 import { allKeys, phraseOf, queryOf, type Scope, scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
-import type { Query } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
-import { Button, Dialog, Form } from "../parts/controls.tsx";
+import { Button, Dialog, Form, type Submit } from "../parts/controls.tsx";
 import { HideValuesSwitch } from "../parts/hidden-values.tsx";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
 import { type Changes, valuesOf, withValues } from "./change-values.tsx";
-import { changesIn, EffectTable, type Rollback, sendRollback } from "./folder-rollback.tsx";
+import { changesIn, EffectTable, previewRollback, type Rollback, sendRollback } from "./folder-rollback.tsx";
 import { timeOf } from "./key-history.tsx";
 import { readKeys } from "./local-copy.tsx";
 
@@ -124,10 +123,9 @@ function summaryOf({ counts, keys }: Changes) {
 function Undo({ scope, revision, close }: { scope: Scope; revision: number; close: () => void }) {
   const seesAll = useRights().mayRead(allKeys);
   const queries = { whole: queryOf(seesAll ? allKeys : scope), part: { ...queryOf(scope), partial: 1 } };
-  const send = (query: Query) => sendRollback("undo", { ...query, revision });
   const previews = {
-    whole: useLoad(() => send({ ...queries.whole, dryRun: 1 }), []),
-    part: useLoad(() => send({ ...queries.part, dryRun: 1 }), []),
+    whole: useLoad(() => previewRollback("undo", { ...queries.whole, revision }), []),
+    part: useLoad(() => previewRollback("undo", { ...queries.part, revision }), []),
   };
   const [extent, setExtent] = useState<"whole" | "part">("whole");
   const [done, setDone] = useState<Rollback>();
@@ -140,8 +138,12 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
   const isOver = done !== undefined || keys === 0;
   const offersPart =
     done === undefined && (preview ?? error) !== undefined && partKeys > 0 && partKeys !== keys;
-  const confirm = async () =>
-    isOver ? close() : setDone(await send({ ...queries[extent], previewed: preview!.revision }));
+  const confirm: Submit = async (_, caller) =>
+    isOver
+      ? close()
+      : setDone(
+          await sendRollback(caller, "undo", { ...queries[extent], revision, previewed: preview!.revision }),
+        );
   return (
     <Form
       verb={isOver ? "Close" : `Undo ${keysText(keys)}`}

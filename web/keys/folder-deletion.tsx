@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { queryOf } from "../access/scope.ts";
 import { hasStatus, unreadable } from "../api.ts";
 import { keyIn, withVisibleEnds } from "../byte-text.ts";
-import { Button, DialogButton, Form } from "../parts/controls.tsx";
+import { Button, DialogButton, Form, type Submit } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
@@ -43,11 +43,11 @@ function Steps({ prefix, deleted, close }: DeletionProps & { readonly close: () 
   const [undos, setUndos] = useState<readonly Rollback[]>([]);
   const query = queryOf({ prefix });
   if (deletion === undefined) {
-    const send = async (): Promise<void> => {
-      const response = await write("DELETE", "kv", { query, signal: null }).catch((error) => {
+    const send: Submit = async (_, caller) => {
+      const response = await write(caller, "DELETE", "kv", { query, signal: null }).catch((error) => {
         if (!hasStatus(error, 400)) throw error;
         // Too many keys for one transaction, and so for an idempotency key.
-        return writeOnce("DELETE", "kv", { query, signal: null });
+        return writeOnce(caller, "DELETE", "kv", { query, signal: null });
       });
       setDeletion(await response.json().catch(unreadable));
       deleted();
@@ -59,9 +59,9 @@ function Steps({ prefix, deleted, close }: DeletionProps & { readonly close: () 
     );
   }
   const rest = deletion.revisions?.slice(undos.length) ?? [];
-  const undo = async (): Promise<void> => {
+  const undo: Submit = async (_, caller) => {
     for (const revision of rest) {
-      const done = await sendRollback("undo", { ...query, revision, partial: 1 });
+      const done = await sendRollback(caller, "undo", { ...query, revision, partial: 1 });
       setUndos((earlier) => [...earlier, done]);
     }
   };

@@ -2,10 +2,10 @@ import { useState } from "preact/hooks";
 import { queryOf } from "../access/scope.ts";
 import { type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
-import { DialogButton, Field, Form } from "../parts/controls.tsx";
+import { DialogButton, Field, Form, type Submit } from "../parts/controls.tsx";
 import { emptyKey, Table } from "../parts/layout.tsx";
 import { keysText } from "../quantities.ts";
-import { writeOnce } from "../write.ts";
+import { type Caller, writeOnce } from "../write.ts";
 
 const effects = {
   restore: "comes back",
@@ -23,14 +23,18 @@ export interface Rollback {
   readonly keys: readonly (Parameters<typeof keyIn>[0] & { readonly action: keyof typeof effects })[];
 }
 
-/** Sends a rollback or an undo, or its dry run. A large one takes long, so the request has no timeout. */
-export async function sendRollback(path: "rollback" | "undo", query: Query): Promise<Rollback> {
-  const response = await (query["dryRun"] ? request : writeOnce)("POST", path, { query, signal: null });
-  return response.json().catch(unreadable);
+type Path = "rollback" | "undo";
+
+/** A large rollback or undo takes long, so neither it nor its preview has a timeout. */
+export async function previewRollback(path: Path, query: Query): Promise<Rollback> {
+  return (await request("POST", path, { query: { ...query, dryRun: 1 }, signal: null }))
+    .json()
+    .catch(unreadable);
 }
 
-const rollBack = (prefix: string, query: Query) =>
-  sendRollback("rollback", { ...queryOf({ prefix }), ...query });
+export async function sendRollback(caller: Caller, path: Path, query: Query): Promise<Rollback> {
+  return (await writeOnce(caller, "POST", path, { query, signal: null })).json().catch(unreadable);
+}
 
 export const changesIn = ({ counts }: Rollback) => counts.restore + counts.revert + counts.delete;
 
@@ -47,13 +51,14 @@ export function RollbackButton({ prefix }: { prefix: string }) {
 /** Asks for the time, shows the preview, and then what was done. */
 function Steps({ prefix, close }: { prefix: string; close: () => void }) {
   const [shown, setShown] = useState<Rollback>();
+  const query = queryOf({ prefix });
   if (shown === undefined)
     return (
       <Form
         key="time"
         verb="Preview"
         cancel={close}
-        submit={(field) => rollBack(prefix, { to: field("to").trim(), dryRun: 1 }).then(setShown)}
+        submit={(field) => previewRollback("rollback", { ...query, to: field("to").trim() }).then(setShown)}
       >
         <Field label="How long ago, or a revision" name="to" placeholder="such as 10m, or 1234" required />
         <p>Keys that are younger are deleted. To take back a single change, use Undo in Changes.</p>
@@ -71,8 +76,10 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         {counts.conflict > 0 && <EffectTable keys={keys.filter(({ action }) => action === "conflict")} />}
       </Form>
     );
-  const confirm = async () =>
-    setShown(count === 0 ? undefined : await rollBack(prefix, { to, previewed: revision }));
+  const confirm: Submit = async (_, caller) =>
+    setShown(
+      count === 0 ? undefined : await sendRollback(caller, "rollback", { ...query, to, previewed: revision }),
+    );
   return (
     <Form
       key="preview"

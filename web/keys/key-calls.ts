@@ -3,7 +3,7 @@
 import { ApiError, hasStatus, hexKey, type Query, unreadable } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil, readStatus } from "../cluster/clock.ts";
-import { write } from "../write.ts";
+import { type Caller, write } from "../write.ts";
 import { requestKeys } from "./local-copy.tsx";
 
 export interface Version {
@@ -36,6 +36,7 @@ export async function getKey(key: string, revision?: number): Promise<Version | 
 
 /** Returns the revision of the change. */
 async function change(
+  caller: Caller,
   method: string,
   key: string,
   seen: Version | null,
@@ -44,7 +45,7 @@ async function change(
 ): Promise<number> {
   const headers = seen ? { "If-Match": `"${seen.modified}"` } : { "If-None-Match": "*" };
   try {
-    const response = await write(method, `kv/${hexKey(key)}`, {
+    const response = await write(caller, method, `kv/${hexKey(key)}`, {
       query: { encoding: "hex", ...query },
       headers,
       body,
@@ -58,14 +59,20 @@ async function change(
 }
 
 /** Keeps the lease of the key. `ttl` is a duration, `keep`, or empty for none. */
-export function putKey(key: string, seen: Version | null, value: Bytes, ttl: string): Promise<number> {
-  return change("PUT", key, seen, value, { ttl: ttl || undefined, lease: seen?.lease });
+export function putKey(
+  caller: Caller,
+  key: string,
+  seen: Version | null,
+  value: Bytes,
+  ttl: string,
+): Promise<number> {
+  return change(caller, "PUT", key, seen, value, { ttl: ttl || undefined, lease: seen?.lease });
 }
 
 export const keptTtl = (seen: Version | null) => (seen?.expires ? "keep" : "");
 
-export function deleteKey(key: string, seen: Version): Promise<number> {
-  return change("DELETE", key, seen, null, {});
+export function deleteKey(caller: Caller, key: string, seen: Version): Promise<number> {
+  return change(caller, "DELETE", key, seen, null, {});
 }
 
 async function restMsOf(expires: string): Promise<number> {
@@ -80,9 +87,9 @@ async function restMsOf(expires: string): Promise<number> {
 }
 
 /** Brings back a key from the history, with its lease and the rest of its time to live. */
-export async function undoDeletion(key: string, deletedAt: number): Promise<void> {
+export async function undoDeletion(caller: Caller, key: string, deletedAt: number): Promise<void> {
   const old = await getKey(key, deletedAt - 1);
   if (old === null) throw new Error("The history has no value from before the deletion.");
   const restMs = old.expires === undefined ? undefined : await restMsOf(old.expires);
-  await change("PUT", key, null, old.value, { ttl: restMs && `${restMs}ms`, lease: old.lease });
+  await change(caller, "PUT", key, null, old.value, { ttl: restMs && `${restMs}ms`, lease: old.lease });
 }

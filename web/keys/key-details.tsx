@@ -4,7 +4,7 @@ import { useRights } from "../access/use-rights.ts";
 import { hasStatus, request } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil } from "../cluster/clock.ts";
-import { Button } from "../parts/controls.tsx";
+import { Button, Repeating } from "../parts/controls.tsx";
 import { Answer, emptyKey, Facts, Problem } from "../parts/layout.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
@@ -84,7 +84,7 @@ function ReadableKey({ name }: DetailsProps) {
               writes
               shortcut="Delete"
               class="danger"
-              onClick={() => action.run(`Delete ${name}`, () => deleteKey(name, version))}
+              onClick={() => action.run(`Delete ${name}`, (caller) => deleteKey(caller, name, version))}
             >
               Delete
             </Button>
@@ -94,13 +94,16 @@ function ReadableKey({ name }: DetailsProps) {
               writes
               shortcut="u"
               class="primary"
-              onClick={() => action.run(`Undo the deletion of ${name}`, () => undoDeletion(name, deletedAt))}
+              onClick={() =>
+                action.run(`Undo the deletion of ${name}`, (caller) => undoDeletion(caller, name, deletedAt))
+              }
             >
               Undo
             </Button>
           )}
         </div>
         <Problem error={error} />
+        <Repeating action={action} />
         <Answer text={error ? undefined : action.error?.message} />
         {version && <Facts of={factsOf(version)} />}
         {value && <KeyValue name={name} value={value} />}

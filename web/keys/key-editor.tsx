@@ -2,11 +2,12 @@ import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { hasStatus } from "../api.ts";
 import { type Bytes, hexOf, plainTextOf, textOf, utf8 } from "../byte-text.ts";
 import type { Format } from "../editor/main.ts";
-import { Button, Dialog, Field, Form } from "../parts/controls.tsx";
+import { Button, Dialog, Field, Form, Repeating } from "../parts/controls.tsx";
 import { Answer, Problem } from "../parts/layout.tsx";
 import { linkTo, routeNow, useWindowEvent } from "../parts/route.ts";
 import { useAction, useIsMounted } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
+import type { Caller } from "../write.ts";
 import { bytesOf, type Draft, DraftField } from "./draft-field.tsx";
 import { type Conflict, ConflictView } from "./edit-conflict.tsx";
 import { type Edit, keepEdit, keptEdit } from "./kept-edit.ts";
@@ -98,14 +99,14 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
     setConflict(undefined);
     change({ version: saved });
   };
-  const save = async (): Promise<void> => {
+  const save = async (caller: Caller): Promise<void> => {
     if (ttl.trim() === "keep" && version?.expires && !seen?.expires)
       throw new Error("The key has no TTL to keep any more. Enter a new one, or empty the field.");
     const value = draft ? bytesOf(draft) : (seen ?? version!).value;
     const newWarning = draft && !warning && warningOf(script, format, value);
     if (newWarning) return setWarned({ draft, warning: newWarning });
     try {
-      const revision = await putKey(key, seen, value, ttl.trim());
+      const revision = await putKey(caller, key, seen, value, ttl.trim());
       if (isMounted()) await finish(revision);
     } catch (error) {
       if (!version || !hasStatus(error, 412)) throw error;
@@ -129,7 +130,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
     </>
   );
   return (
-    <Form verb={`Save${anyway}`} submit={save} cancel={close} choices={choices}>
+    <Form verb={`Save${anyway}`} submit={(_, caller) => save(caller)} cancel={close} choices={choices}>
       <div class="edit">
         <div class="stack">
           {!version && (
@@ -170,6 +171,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
         />
       )}
       <Answer tone="warn" text={warning} />
+      <Repeating action={overwriting} />
       <Answer text={overwriting.error?.message} />
     </Form>
   );

@@ -3,7 +3,7 @@ import { scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
 import { hasStatus, hexKey } from "../api.ts";
 import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
-import { Button, Dialog } from "../parts/controls.tsx";
+import { Button, Dialog, Repeating } from "../parts/controls.tsx";
 import { ListedValue } from "../parts/hidden-values.tsx";
 import { Answer, Badge, Card, Problem, Table } from "../parts/layout.tsx";
 import { useAction } from "../parts/use-action.ts";
@@ -53,7 +53,7 @@ export function History({ name, current }: { name: string; current: Version | nu
   const mayEdit = useRights().mayEdit(scopeOfKey(name));
   const restore = (value: Bytes, seen: Version | null) => {
     show(undefined);
-    action.run(`Restore a value of ${name}`, () => putKey(name, seen, value, keptTtl(seen)));
+    action.run(`Restore a value of ${name}`, (caller) => putKey(caller, name, seen, value, keptTtl(seen)));
   };
   const pages = (
     <>
@@ -68,6 +68,7 @@ export function History({ name, current }: { name: string; current: Version | nu
   return (
     <Card title="History" actions={pages}>
       <Problem error={error} />
+      <Repeating action={action} />
       <Answer text={error ? undefined : action.error?.message} />
       <Table
         rows={data?.versions}

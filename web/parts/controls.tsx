@@ -1,8 +1,9 @@
 import { type ComponentChildren, type ComponentProps, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Caller } from "../write.ts";
 import { Answer, type Parent } from "./layout.tsx";
 import { useWindowEvent } from "./route.ts";
-import { useAction, useIsMounted } from "./use-action.ts";
+import { type Action, useAction, useIsMounted } from "./use-action.ts";
 
 /** Whether the server takes writes over HTTP. The server enforces this; the page only disables its buttons. */
 export const MayWrite = createContext(false);
@@ -66,7 +67,17 @@ export function Choice<Option extends string>(props: {
   );
 }
 
-export type Submit = (field: (name: string) => string) => Promise<unknown>;
+/** Shows that the write of an action is being repeated. */
+export function Repeating({ action: { delay, stop } }: { action: Action }) {
+  return delay ? (
+    <div class="dismissible">
+      <Answer tone="warn" text={`The console keeps trying to send your change. ${delay.message}`} />
+      <Button onClick={stop}>Stop trying</Button>
+    </div>
+  ) : null;
+}
+
+export type Submit = (field: (name: string) => string, caller: Caller) => Promise<unknown>;
 
 interface FormProps extends Parent {
   readonly verb: string;
@@ -82,7 +93,7 @@ interface FormProps extends Parent {
 const DialogTitle = createContext<string | undefined>(undefined);
 
 export function Form({ verb, submit, cancel, cancelVerb = "Cancel", done, choices, children }: FormProps) {
-  const { run, error, isBusy } = useAction();
+  const action = useAction();
   const isMounted = useIsMounted();
   const title = useContext(DialogTitle);
   const element = useRef<HTMLFormElement>(null);
@@ -100,8 +111,8 @@ export function Form({ verb, submit, cancel, cancelVerb = "Cancel", done, choice
         event.preventDefault();
         if (choices) return;
         const fields = new FormData(event.currentTarget);
-        run(title ?? verb, async () => {
-          await submit((name) => String(fields.get(name) ?? ""));
+        action.run(title ?? verb, async (caller) => {
+          await submit((name) => String(fields.get(name) ?? ""), caller);
           if (isMounted()) done?.();
         });
       }}
@@ -114,7 +125,8 @@ export function Form({ verb, submit, cancel, cancelVerb = "Cancel", done, choice
       }}
     >
       {children}
-      <Answer text={error?.message} />
+      <Repeating action={action} />
+      <Answer text={action.error?.message} />
       {choices ? (
         <div key="choices" class="buttons choices">
           {choices}
@@ -122,7 +134,7 @@ export function Form({ verb, submit, cancel, cancelVerb = "Cancel", done, choice
       ) : (
         <div class="buttons">
           {cancel && <Button onClick={cancel}>{cancelVerb}</Button>}
-          <Button type="submit" class="primary" aria-busy={isBusy}>
+          <Button type="submit" class="primary" aria-busy={action.isBusy}>
             {verb}
           </Button>
         </div>

@@ -3,7 +3,7 @@ import { Button } from "./controls.tsx";
 import { Answer } from "./layout.tsx";
 import { useWindowEvent } from "./route.ts";
 
-/** Shows the errors of actions whose page or dialog the user has left. See `useAction`. */
+/** Shows the errors and unwanted outcomes of actions whose page or dialog the user has left. See `useAction`. */
 export function LateFailures() {
   const [texts, setTexts] = useState<readonly string[]>([]);
   useWindowEvent("late-failure", (event) => {
@@ -11,7 +11,7 @@ export function LateFailures() {
     setTexts((earlier) => [...new Set([...earlier, text])]);
   });
   return texts.map((text) => (
-    <div key={text} class="late-failure">
+    <div key={text} class="dismissible">
       <Answer text={text} />
       <Button onClick={() => setTexts(texts.filter((each) => each !== text))}>Dismiss</Button>
     </div>

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { isOutage } from "../api.ts";
+import type { Caller } from "../write.ts";
 import { useWindowEvent } from "./route.ts";
 import { reloadAll } from "./use-load.ts";
 
@@ -15,24 +16,46 @@ export function useIsMounted(): () => boolean {
   return () => isMounted.current;
 }
 
+interface ActionState {
+  readonly isBusy?: true;
+  readonly error?: Error;
+  /** Why the action's write is being repeated. */
+  readonly delay?: Error;
+}
+
+export interface Action extends ActionState {
+  run(name: string, action: (caller: Caller) => Promise<unknown>): void;
+  /** Ends the repeats of the action's write. */
+  stop(): void;
+}
+
 /**
- * Runs one action at a time, keeps its error, and then reloads the page's data. If the user has left the component
- * meanwhile, `LateFailures` shows the error with the action's `name`.
+ * Runs one action at a time, keeps its error, and then reloads the page's data. If the user leaves the component
+ * meanwhile, the action sends no more writes, and `LateFailures` shows its outcome with its `name`.
  */
-export function useAction() {
-  const [state, setState] = useState<{ isBusy?: true; error?: Error }>({});
+export function useAction(): Action {
+  const [state, setState] = useState<ActionState>({});
   const isMounted = useIsMounted();
+  const running = useRef<AbortController>();
+  const stop = (): void => running.current?.abort();
+  useLayoutEffect(() => stop, []);
   useWindowEvent("recovery", () => isOutage(state.error) && setState({}));
-  const run = (name: string, action: () => Promise<unknown>): void => {
+  const run: Action["run"] = (name, action) => {
     if (state.isBusy) return;
     setState({ isBusy: true });
-    const fail = (error: Error): void => {
-      if (isMounted()) setState({ error });
-      else dispatchEvent(new CustomEvent("late-failure", { detail: `${name}: ${error.message}` }));
-    };
-    void action()
-      .then(() => setState({}), fail)
+    running.current = new AbortController();
+    const sayLate = (text: string): void =>
+      void dispatchEvent(new CustomEvent("late-failure", { detail: `${name}: ${text}` }));
+    void action({
+      signal: running.current.signal,
+      repeating: (delay) => setState({ isBusy: true, delay }),
+      savedLate: () => sayLate("The change had already been sent, and has been saved."),
+    })
+      .then(
+        () => setState({}),
+        (error: Error) => (isMounted() ? setState({ error }) : sayLate(error.message)),
+      )
       .then(reloadAll);
   };
-  return { isBusy: state.isBusy, error: state.error, run };
+  return { ...state, run, stop };
 }

@@ -21,6 +21,24 @@ async function paste(page: Page, text: string): Promise<void> {
   await press(page, "Control+v");
 }
 
+/** Drops a file behind the end of the first line. */
+async function drop(page: Page, bytes: Uint8Array): Promise<void> {
+  const { x, y, width } = (await page.locator(".cm-line").first().boundingBox())!;
+  const dataTransfer = await page.evaluateHandle(`{
+    const transfer = new DataTransfer();
+    transfer.items.add(new File([Uint8Array.of(${bytes.join()})], "dropped.txt"));
+    transfer;
+  }`);
+  await page.dispatchEvent(".cm-content", "drop", { dataTransfer, clientX: x + width - 5, clientY: y + 5 });
+}
+
+/** Makes each input take as long as on a slow computer. CodeMirror guesses differently after 50 ms. */
+async function slowDown(page: Page): Promise<void> {
+  await page.evaluate(`addEventListener("beforeinput", () => {
+    for (const endMs = performance.now() + 60; performance.now() < endMs; );
+  })`);
+}
+
 /** Holds back the next put of the page until the returned function is called. */
 async function holdPut(page: Page): Promise<() => void> {
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -44,6 +62,18 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
     ["the indentation of JSON", "[\n\t1\n\t\t]", ["Control+End", "Backspace", "]"], "[\n\t1\n\t\t]"],
     ["CRLF", "a\r\nb", ["End", "x", "Enter", "y", "Control+End", "Enter"], "ax\r\ny\r\nb\r\n"],
     ["mixed line ends", "a\nb\r\nc\r\n", ["ArrowDown", "End", "Delete", "Home", "x"], "a\nxbc\r\n"],
+    ["the mark of the only line", `${bom}aa`, ["Control+a", "x"], `${bom}x`],
+    ["the mark of a moved line", `${bom}a\nb\nc`, ["Control+x", "ArrowDown", "Control+v"], `${bom}b\na\nc`],
+    [
+      "the mark before a pasted line",
+      `${bom}a\nb`,
+      ["ArrowDown", "Control+c", "ArrowUp", "Control+v"],
+      `${bom}b\na\nb`,
+    ],
+    ["the mark before deleted spaces", `${bom}  c`, ["End", "ArrowLeft", "Control+Backspace"], `${bom}c`],
+    ["no mark in an emptied value", `${bom}a`, ["Control+a", "Delete"], ""],
+    ["CRLF behind deleted spaces", "a  \r\nb", ["ArrowRight", "Control+Delete", "x"], "ax\r\nb"],
+    ["CRLF for a copy of the last line", "a\r\nb", ["ArrowDown", "Control+c", "Control+v"], "a\r\nb\r\nb"],
   ])("typing keeps %s", async (_, stored, keys, wanted) => {
     await using tab = await site.edit("typed", stored);
     await press(tab.page, ...keys);
@@ -62,59 +92,97 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
     expect(await tab.textsOf("dialog [aria-pressed=true]")).toEqual(["Text"]);
   });
 
-  test("typing at random places of random texts changes only the typed characters", async () => {
-    // Each of these is one step of the cursor.
-    const plain = [...'ab1:-#,"{}[]  \té漢😀\u00a0\u2028\u200b\uffff'];
-    const starts = ["", "", '{\n\t"a": [\n    1\n  ]\n}', "a:\n  - b\n  - c: d\n"];
-    await site.client.put("random", "");
-    await using tab = await site.open("#keys?key=random");
-    const { page } = tab;
-    for (const seed of seeds(repetitions(12, 300))) {
-      const prng = new Prng(seed);
-      const lineEnds = prng.pick([["\n"], ["\r\n"], ["\n", "\r\n"]]);
-      const mark = prng.chance(1, 3) ? bom : "";
-      const start = prng.pick(starts);
-      const random = () => (prng.chance(1, 4) ? "\n" : prng.pick(plain));
-      const units = (start ? [...start] : Array.from({ length: prng.int(0, 25) }, random)).map((unit) =>
-        unit === "\n" ? prng.pick(lineEnds) : unit,
-      );
-      const revision = await site.client.put("random", mark + units.join(""));
-      await tab.click("Reload");
-      await tab.see(`Modifiedrevision ${revision}`, ".facts");
-      await tab.edit();
-      let at = 0;
-      for (let step = 0; step < 12; step++) {
-        for (const to = prng.int(0, units.length); at !== to; at += Math.sign(to - at))
-          await press(page, to > at ? "ArrowRight" : "ArrowLeft");
-        const key = prng.pick(["Enter", "Enter", "Backspace", "Delete", "", "", ""]);
-        const typed = prng.pick([..."x }]:-é😀"]);
-        if (key === "Backspace" && at === 0) continue;
-        await (key ? press(page, key) : page.keyboard.type(typed));
-        if (key === "Backspace") units.splice(--at, 1);
-        else if (key === "Delete") units.splice(at, 1);
-        else {
-          const isLineEnd = (unit: string) => unit.endsWith("\n");
-          const lineEnd = units.slice(at).find(isLineEnd) ?? units.findLast(isLineEnd) ?? "\n";
-          units.splice(at++, 0, key ? lineEnd : typed);
-        }
+  test.each(["a key", "an input method"])(
+    "%s replaces a selection on a slow computer, and stores no mark",
+    async (way) => {
+      await using tab = await site.edit("selected", "aa\r\nbb\u200bb\r\ncc");
+      await slowDown(tab.page);
+      await press(tab.page, "ArrowRight", ...Array(3).fill("Shift+ArrowRight"));
+      if (way === "a key") await press(tab.page, "x");
+      else {
+        const session = await tab.page.context().newCDPSession(tab.page);
+        await session.send("Input.imeSetComposition", { text: "k", selectionStart: 1, selectionEnd: 1 });
+        await session.send("Input.insertText", { text: "x" });
       }
-      await press(page, "Control+Enter");
-      await until("the editor closes", async () => {
-        if (await tab.button("Save anyway").isVisible()) await press(page, "Control+Enter");
-        return (await page.locator("dialog").count()) === 0;
-      });
-      expect(await site.textOf("random"), `SEED=${seed}`).toBe(mark + units.join(""));
-    }
-  }, 1_800_000);
+      await tab.click("Save");
+      await tab.page.waitForSelector("dialog", { state: "detached" });
+      expect(await site.textOf("selected")).toBe("axb\u200bb\r\ncc");
+    },
+  );
 
-  test("JSON with a byte order mark is checked, and keeps the mark when it is formatted", async () => {
-    await using tab = await site.edit("marked", `${bom}{"a":1}`);
+  test.each([
+    ["", `${bom}ä\r\nb\n`, `${bom}ä\r\nb\n`],
+    ["a\r\nb", "x", "ax\r\nb"],
+  ])("a file that is dropped into %j keeps its bytes, or is refused", async (stored, file, wanted) => {
+    await using tab = await site.edit("dropped", stored);
+    await drop(tab.page, Buffer.from("pw=ä", "latin1"));
+    await tab.see("dropped.txt is not plain text", "dialog [role=alert]");
+    await drop(tab.page, Buffer.from(file));
+    await tab.page.getByRole("alert").waitFor({ state: "detached" });
+    await tab.save();
+    expect(await site.textOf("dropped")).toBe(wanted);
+  });
+
+  test.each(["fast", "slow"])(
+    "typing at random places of random texts on a %s computer changes only the typed characters",
+    async (speed) => {
+      // Each of these is one step of the cursor.
+      const plain = [...'ab1:-#,"{}[]  \té漢😀\u00a0\u2028\u200b\uffff'];
+      const starts = ["", "", '{\n\t"a": [\n    1\n  ]\n}', "a:\n  - b\n  - c: d\n"];
+      await site.client.put("random", "");
+      await using tab = await site.open("#keys?key=random");
+      const { page } = tab;
+      if (speed === "slow") await slowDown(page);
+      for (const seed of seeds(repetitions(12, 300))) {
+        const prng = new Prng(seed);
+        const lineEnds = prng.pick([["\n"], ["\r\n"], ["\n", "\r\n"]]);
+        const mark = prng.chance(1, 3) ? bom : "";
+        const start = prng.pick(starts);
+        const random = () => (prng.chance(1, 4) ? "\n" : prng.pick(plain));
+        const units = (start ? [...start] : Array.from({ length: prng.int(0, 25) }, random)).map((unit) =>
+          unit === "\n" ? prng.pick(lineEnds) : unit,
+        );
+        const revision = await site.client.put("random", mark + units.join(""));
+        await tab.click("Reload");
+        await tab.see(`Modifiedrevision ${revision}`, ".facts");
+        await tab.edit();
+        let at = 0;
+        for (let step = 0; step < 12; step++) {
+          for (const to = prng.int(0, units.length); at !== to; at += Math.sign(to - at))
+            await press(page, to > at ? "ArrowRight" : "ArrowLeft");
+          const key = prng.pick(["Enter", "Enter", "Backspace", "Delete", "", "", ""]);
+          const typed = prng.pick([..."x }]:-é😀"]);
+          const selected = prng.chance(1, 3) ? prng.int(0, Math.min(8, units.length - at)) : 0;
+          if (key === "Backspace" && at + selected === 0) continue;
+          await press(page, ...Array(selected).fill("Shift+ArrowRight"));
+          await (key ? press(page, key) : page.keyboard.type(typed));
+          if (key === "Backspace" && selected === 0) units.splice(--at, 1);
+          else if (key === "Backspace" || key === "Delete") units.splice(at, selected || 1);
+          else {
+            const isLineEnd = (unit: string) => unit.endsWith("\n");
+            const lineEnd = units.slice(at).find(isLineEnd) ?? units.findLast(isLineEnd) ?? "\n";
+            units.splice(at++, selected, key ? lineEnd : typed);
+          }
+        }
+        await press(page, "Control+Enter");
+        await until("the editor closes", async () => {
+          if (await tab.button("Save anyway").isVisible()) await press(page, "Control+Enter");
+          return (await page.locator("dialog").count()) === 0;
+        });
+        expect(await site.textOf("random"), `SEED=${seed}`).toBe(mark + units.join(""));
+      }
+    },
+    1_800_000,
+  );
+
+  test("JSON with a byte order mark is checked, and keeps the mark and the last line end when it is formatted", async () => {
+    await using tab = await site.edit("marked", `${bom}{"a":1}\n`);
     await press(tab.page, "End", "ArrowLeft", ",", "Control+Enter");
     await tab.see("is valid JSON, and yours is not", "dialog");
     await press(tab.page, "Backspace");
     await tab.click("Format JSON");
     await tab.save();
-    expect(await site.textOf("marked")).toBe(`${bom}{\n  "a": 1\n}`);
+    expect(await site.textOf("marked")).toBe(`${bom}{\n  "a": 1\n}\n`);
   });
 
   test.each(["#cluster", "#keys?key=other"])("Back to %s keeps a changed draft", async (earlier) => {
@@ -162,7 +230,7 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
       if (end !== "succeeds") await site.client.put("first", "theirs");
       release();
       if (end !== "succeeds") await tab.see(/Edit first: The key has changed/, "[role=alert]");
-      else await tab.page.waitForResponse((answer) => answer.request().method() === "PUT");
+      else await tab.see(/Edit first: .* has been saved/, "[role=alert]");
       await tab.page.waitForResponse("**/v1/figures");
       await tab.page.keyboard.type("3");
       await tab.save();

@@ -8,10 +8,10 @@ import type { TeamTab } from "./team-tab.ts";
 
 // Goal: if the answer to a write is lost, the console finds out the outcome, or says that it does not know.
 
-type Fault = "502" | "lost connection" | "429";
+type Fault = "502" | "lost connection" | "429" | "503";
 
 /**
- * Lets a proxy answer the next writes with `faults`. It passes on all but those that get 429. Returns a list that gets the
+ * Lets a proxy answer the next writes with `faults`. It passes on all but those that get 429 or 503. Returns a list that gets the
  * idempotency key of each write.
  */
 async function spoil(tab: TeamTab, ...faults: Fault[]): Promise<(string | undefined)[]> {
@@ -23,7 +23,7 @@ async function spoil(tab: TeamTab, ...faults: Fault[]): Promise<(string | undefi
     if (sent.method() === "GET") return route.continue();
     const fault = faults[keys.push(sent.headers()["idempotency-key"]) - 1];
     if (fault === undefined) return route.continue();
-    if (fault !== "429")
+    if (fault !== "429" && fault !== "503")
       await fetch(sent.url(), { method: sent.method(), headers: sent.headers(), body: sent.postData() });
     return fault === "lost connection" ? route.abort() : route.fulfill({ status: Number(fault) });
   });
@@ -92,6 +92,25 @@ describe.skipIf(chromiumPath === null)("a write of the console whose answer is l
     await until("a repeat", () => keys.length > 1);
     await tab.page.clock.fastForward(30_000);
     await tab.see(/may have been saved.*status 429/, "dialog [role=alert]");
+  });
+
+  test.each([
+    ["Cancel", "#keys?folder=left/", ["Delete all keys that start with left/", "Delete"], "Cancel"],
+    ["Cancel in the editor", "#keys?key=left/a", ["Edit", "Save"], "Cancel"],
+    ["Stop trying", "#keys?key=left/a", ["Delete"], "Stop trying"],
+    ["a change of the page", "#keys?key=left/a", ["Delete"], undefined],
+  ])("is shown while it is repeated, and is not repeated after %s", async (_, hash, buttons, end) => {
+    const revision = await site.client.put("left/a", "1");
+    await using tab = await site.open(hash);
+    const keys = await spoil(tab, ...Array(100).fill("503"));
+    for (const name of buttons) await tab.click(name);
+    await tab.see(/keeps trying.*status 503/, "[role=alert]");
+    await (end ? tab.click(end) : tab.go("#locks"));
+    await tab.see("may have been saved", "[role=alert]");
+    const attempts = keys.length;
+    // These come as often as the repeats did.
+    for (let count = 0; count < 3; count++) await tab.page.waitForResponse("**/v1/figures");
+    expect([keys.length, (await site.client.getRecord("left/a"))?.modified]).toEqual([attempts, revision]);
   });
 
   test("may have been saved, if it has a password, and is sent once", async () => {
