@@ -217,8 +217,8 @@ export function divergence(why: string): SourceError {
 export function tlsFailure(address: string, problems: readonly string[]): SourceError {
   return new SourceError(
     "halted",
-    `The cluster ${address} runs, but TLS fails: ${problems.toSorted()[0]}. Check its certificate, and standby.ca, ` +
-      "standby.cert and standby.key",
+    `The cluster ${address} runs, but TLS fails: ${problems.toSorted()[0]}. Check its certificate, and standby.urlFile, ` +
+      "standby.ca, standby.cert and standby.key",
   );
 }
 

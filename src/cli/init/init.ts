@@ -1,4 +1,4 @@
-import { existsSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import {
@@ -144,6 +144,13 @@ async function answersOf(context: Context, call: InitCall, path: string): Promis
     .flat()
     .every(isLoopbackAddress);
   const secure = call.flags.has("insecure") ? false : isLocal ? undefined : true;
+  // A server on the data of an earlier one would serve alone, and the other servers could not join it.
+  if (secure && servers.length > 1 && !call.flags.has("data-dir") && hasFiles(dataDir))
+    throw usageError(
+      `${dataDir} has data, but a new cluster needs an empty data directory; run init in another directory, or choose ` +
+        "one with --data-dir",
+      initCommand,
+    );
   const clusterKey = givenKey ?? (secure || rejoin ? freshKeyPathOf(path) : undefined);
   return { servers, me, needsIpv6, isIpv6Loopback, dataDir, http, etcd, rejoin, secure, clusterKey };
 }
@@ -174,6 +181,13 @@ function givenKeyOf({ flags }: InitCall): string | undefined {
   throw usageError(
     `--cluster-key is ${JSON.stringify(given)}, which is no file; copy it from the first server`,
     initCommand,
+  );
+}
+
+function hasFiles(directory: string): boolean {
+  return (
+    statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true &&
+    readdirSync(directory).length > 0
   );
 }
 
