@@ -10,6 +10,11 @@ export interface KeyEvent {
 /** The place at which a watch continues after a pause or a lost connection. */
 export interface Position {
   lastId?: string;
+  /** A revision from about the time at which the watch was opened. It begins there if its first connection fails. */
+  openedAt?: number | undefined;
+  attempts?: number;
+  /** The id after which the watch has begun, if that was not with its first connection. */
+  lateStart?: string | undefined;
 }
 
 interface Listener {
@@ -43,7 +48,9 @@ export async function watchScope(
     };
     heard();
     try {
-      const headers = position.lastId === undefined ? {} : { "Last-Event-ID": position.lastId };
+      position.attempts = (position.attempts ?? 0) + 1;
+      const after = position.lastId ?? (position.attempts > 1 ? position.openedAt : undefined);
+      const headers = after === undefined ? {} : { "Last-Event-ID": `${after}` };
       const response = await request("GET", "watch", {
         query,
         headers,
@@ -80,6 +87,8 @@ async function readEvents(
       Object.fromEntries(block.split("\n").map((line) => line.split(/: (.*)/s))),
     );
     listener.events(messages.filter(({ event, data }) => data && !event).map(({ data }) => JSON.parse(data)));
+    if (position.lastId === undefined && position.attempts! > 1)
+      position.lateStart = messages.find(({ id }) => id)?.id;
     position.lastId = messages.findLast(({ id }) => id)?.id ?? position.lastId;
     const { error } = JSON.parse(messages.find(({ event }) => event === "failure")?.data ?? "{}");
     // A halted standby would accept a new stream for its history, and end it again.

@@ -1,5 +1,6 @@
 import { render } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { leaderOf } from "../src/api/cluster-health.ts";
 import { type Permission, Rights } from "./access/rights.ts";
 import { allKeys, scopeInAddress } from "./access/scope.ts";
 import { UserRights } from "./access/use-rights.ts";
@@ -24,7 +25,7 @@ import { reloadAll, useLoad } from "./parts/use-load.ts";
 import { runShortcut, ShortcutHelp } from "./shortcuts.tsx";
 import { applyTheme, switchTheme } from "./theme.ts";
 import { UsersPage } from "./users-page.tsx";
-import { type LastWatch, WatchPage } from "./watch-page.tsx";
+import { forgetWatch, linkToWatch, WatchPage } from "./watch-page.tsx";
 
 interface Access {
   readonly usersOn: boolean;
@@ -90,10 +91,11 @@ function claimAddress(user: string | undefined): void {
 
 let lastUser: string | undefined;
 
-/** Takes away what an earlier user has left in this tab: the draft, and the key in the address. */
+/** Takes away what an earlier user has left in this tab: the draft, the watch, and the key in the address. */
 function forgetOtherUser(user: string | undefined): void {
   if (user === undefined) return;
   if (lastUser !== undefined && lastUser !== user) keepEdit(undefined);
+  if (lastUser !== user) forgetWatch();
   claimAddress(user);
   lastUser = user;
 }
@@ -121,6 +123,7 @@ function Admitted(access: Access) {
 
 function logOut(): void {
   keepEdit(undefined);
+  forgetWatch();
   history.replaceState(null, "", addressWithoutKeys());
   endLogin();
 }
@@ -190,7 +193,8 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
   const { page, query } = useRoute();
   const shown = titles.find((title) => title.toLowerCase() === page) ?? "Cluster";
   const cluster = useCluster(shown === "Cluster");
-  const lastWatch: LastWatch = useRef();
+  // The menu is drawn before the page Watch has noted its address.
+  const watchLink = shown === "Watch" ? location.hash : linkToWatch();
   const health = healthOf(cluster.data?.status, cluster.error);
   const refusal = refusalOf(cluster.data?.status);
   useEffect(() => {
@@ -206,7 +210,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
           {titles.map((title, at) => (
             <a
               key={title}
-              href={linkTo(title.toLowerCase())}
+              href={title === "Watch" ? watchLink : linkTo(title.toLowerCase())}
               aria-keyshortcuts={`${at + 1}`}
               aria-current={title === shown ? "page" : undefined}
             >
@@ -237,7 +241,10 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         {shown === "Cluster" && <ClusterPage {...cluster} usersOn={usersOn} />}
         {shown === "Keys" && <KeysPage query={query} />}
         {shown === "Watch" && (
-          <WatchPage asked={scopeInAddress(query, "prefix") ?? allKeys} last={lastWatch} />
+          <WatchPage
+            asked={scopeInAddress(query, "prefix") ?? allKeys}
+            revision={leaderOf(cluster.data?.status.nodes ?? [])?.revision}
+          />
         )}
         {shown === "Locks" && <LocksPage status={cluster.data?.status} />}
         {shown === "Users" && <UsersPage usersOn={usersOn} user={user} />}

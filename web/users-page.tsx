@@ -29,7 +29,15 @@ const post = (caller: Caller, path: string, body: object) => write(caller, "POST
 const sendPassword = (caller: Caller, method: string, path: string, body: object) =>
   writeOnce(caller, method, path, jsonBody(body));
 
-const pathOf = (...parts: string[]) => parts.map(encodeURIComponent).join("/");
+/** A browser resolves `.` and `..` in a path, even if they are escaped, and would send the request for another user or role. */
+function pathOf(...parts: string[]): string {
+  const dots = parts.find((part) => part === "." || part === "..");
+  if (dots !== undefined)
+    throw new Error(
+      `A browser cannot send the name "${dots}", so nothing was changed. Use kvraft user or kvraft role.`,
+    );
+  return parts.map(encodeURIComponent).join("/");
+}
 
 export function UsersPage({ usersOn, user }: { usersOn: boolean; user: string | undefined }) {
   const { isAdmin } = useRights();

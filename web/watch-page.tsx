@@ -39,16 +39,23 @@ interface Progress {
   rows: ReturnType<typeof rowOf>[];
 }
 
-/** Outlasts the page, so that the watch continues when the user comes back from another page. */
-export interface LastWatch {
-  current?: Progress | undefined;
+/** These outlast the page and the login, so that the watch continues when the user comes back. */
+let last: Progress | undefined;
+let lastAddress: string | undefined;
+
+export const linkToWatch = (): string => lastAddress ?? linkTo("watch");
+
+export function forgetWatch(): void {
+  last = undefined;
+  lastAddress = undefined;
 }
 
 /** The page watches one scope at a time, because each watch takes one of the browser's six connections. */
-export function WatchPage({ asked, last }: { asked: Scope; last: LastWatch }) {
+export function WatchPage({ asked, revision }: { asked: Scope; revision: number | undefined }) {
+  lastAddress = linkTo("watch", { ...asked });
   const [starts, setStarts] = useState(0);
   const startAgain = (): void => {
-    last.current = undefined;
+    last = undefined;
     setStarts(starts + 1);
   };
   const rights = useRights();
@@ -88,7 +95,7 @@ export function WatchPage({ asked, last }: { asked: Scope; last: LastWatch }) {
         </p>
       )}
       {scope ? (
-        <Changes key={`${starts} ${idOf(scope)}`} scope={scope} last={last} />
+        <Changes key={`${starts} ${idOf(scope)}`} scope={scope} revision={revision} />
       ) : (
         <p class="note plain">
           A watch needs the permission to read its keys, and your roles allow no{" "}
@@ -99,13 +106,14 @@ export function WatchPage({ asked, last }: { asked: Scope; last: LastWatch }) {
   );
 }
 
-function Changes({ scope, last }: { scope: Scope; last: LastWatch }) {
+function Changes({ scope, revision }: { scope: Scope; revision: number | undefined }) {
   const [progress] = useState(() => {
-    if (last.current?.scopeId !== idOf(scope))
-      last.current = { scopeId: idOf(scope), position: {}, rows: [] };
-    return last.current;
+    if (last?.scopeId !== idOf(scope)) last = { scopeId: idOf(scope), position: {}, rows: [] };
+    return last;
   });
+  progress.position.openedAt ??= revision;
   const [rows, setRows] = useState(progress.rows);
+  const [lateStart, setLateStart] = useState(progress.position.lateStart);
   const [isPaused, setPaused] = useState(false);
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
@@ -125,7 +133,10 @@ function Changes({ scope, last }: { scope: Scope; last: LastWatch }) {
     };
     const stop = new AbortController();
     watchScope(scope, progress.position, stop.signal, { events, connected, delayed }).catch(setError);
-    const timer = setInterval(() => setRows(progress.rows), drawEveryMs);
+    const timer = setInterval(() => {
+      setRows(progress.rows);
+      setLateStart(progress.position.lateStart);
+    }, drawEveryMs);
     return () => {
       stop.abort();
       connected(false);
@@ -154,6 +165,11 @@ function Changes({ scope, last }: { scope: Scope; last: LastWatch }) {
       <Problem error={error} />
       {delay && !error && !isPaused && (
         <p class="note warn">The watch keeps trying to connect. {delay.message}</p>
+      )}
+      {lateStart && (
+        <p class="note plain">
+          The watch could not connect at first. It lists the changes after revision {lateStart}.
+        </p>
       )}
       <Table
         rows={rows}

@@ -13,8 +13,9 @@ import { hexOf } from "./byte-text.ts";
 const idempotencyLevel = 9;
 const repeatEveryMs = 1_000;
 const repeatingMsMax = 30_000;
+const conflictStatuses = [404, 409, 412];
 /** With these statuses, kvraft also answers for the earlier attempts. Other refusals concern only the last one. */
-const finalStatuses = [400, 404, 409, 412, 413];
+const finalStatuses = [400, 413, ...conflictStatuses];
 
 let featureLevel = 0;
 
@@ -22,9 +23,25 @@ export function noteFeatureLevel(level: number): void {
   featureLevel = level;
 }
 
-class UnknownOutcome extends Error {
+export const takesIdempotencyKeys = (): boolean => featureLevel >= idempotencyLevel;
+
+export class UnknownOutcome extends Error {
   constructor(cause: Error) {
     super(`The change may have been saved. Check that before you repeat it. ${cause.message}`, { cause });
+  }
+}
+
+/**
+ * If a connection closes before the answer, a browser sends the request again, and does not tell the page. Without an
+ * idempotency key, a refusal may then be the effect of the first request.
+ */
+export class DoubtfulRefusal extends ApiError {
+  constructor({ status, message, code }: ApiError) {
+    super(
+      status,
+      `${message}. If the browser has sent the request twice, the change may have been saved by the first one.`,
+      code,
+    );
   }
 }
 
@@ -71,6 +88,7 @@ export function writeOnce(
   options: RequestOptions = {},
 ): Promise<Response> {
   return attempt(caller, method, path, options).catch((error) => {
+    if (conflictStatuses.some((status) => hasStatus(error, status))) throw new DoubtfulRefusal(error);
     throw mayBeApplied(error) ? new UnknownOutcome(error) : error;
   });
 }
@@ -82,7 +100,7 @@ export async function write(
   path: string,
   options: RequestOptions = {},
 ): Promise<Response> {
-  if (featureLevel < idempotencyLevel) return writeOnce(caller, method, path, options);
+  if (!takesIdempotencyKeys()) return writeOnce(caller, method, path, options);
   // A page without TLS has no crypto.randomUUID.
   const key = hexOf(crypto.getRandomValues(new Uint8Array(16)));
   const keyed = { ...options, headers: { ...options.headers, "Idempotency-Key": key } };

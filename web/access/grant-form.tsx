@@ -34,7 +34,7 @@ interface GrantProps {
   readonly close: () => void;
 }
 
-/** Asks again before a grant of all keys, and before one that probably does less than the administrator means. */
+/** Asks again before a grant of all keys or of an open range, and before one that probably does less than the administrator means. */
 export function GrantForm({ present, grant, close }: GrantProps) {
   const [entered, setEntered] = useState<Entered>({ access: "read", kind: "Prefix", first: "", end: "" });
   const [warned, setWarned] = useState<Entered>();

@@ -28,9 +28,20 @@ export function describePermission(permission: Permission): string {
 /** `present` are the permissions that the role has before the grant. */
 export function grantWarningsOf(granted: Permission, present: readonly Permission[]): string[] {
   return [
-    isOfAllKeys(granted) ? "This grant covers all keys of the cluster." : narrowKeysWarning(granted),
+    wideKeysWarning(granted) ?? narrowKeysWarning(granted),
     granted.access === "read" && writeWarning(keysOf(granted), present),
   ].filter((warning) => typeof warning === "string");
+}
+
+function wideKeysWarning(granted: Permission): string | undefined {
+  if (isOfAllKeys(granted)) return "This grant covers all keys of the cluster.";
+  const { start, end } = scopeOfPermission(granted);
+  if (start === undefined || bytesIn(granted, "key")) return undefined;
+  if (end === undefined)
+    return `This range has no end, so it covers all keys that sort from "${start}" on. For the keys that begin with it, grant it as a prefix.`;
+  return start === ""
+    ? `This range has no start, so it covers all keys that sort before "${end}".`
+    : undefined;
 }
 
 function narrowKeysWarning(granted: Permission): string | undefined {

@@ -8,7 +8,14 @@ import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
 import { type Changes, valuesOf, withValues } from "./change-values.tsx";
-import { changesIn, EffectTable, previewRollback, type Rollback, sendRollback } from "./folder-rollback.tsx";
+import {
+  changesIn,
+  EffectTable,
+  Outcome,
+  previewRollback,
+  type Rollback,
+  sendRollback,
+} from "./folder-rollback.tsx";
 import { timeOf } from "./key-history.tsx";
 import { readKeys } from "./local-copy.tsx";
 
@@ -129,6 +136,8 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
   };
   const [extent, setExtent] = useState<"whole" | "part">("whole");
   const [done, setDone] = useState<Rollback>();
+  // The preview loads again after the undo.
+  const [expected, setExpected] = useState(0);
   const { data: preview, error } = previews[extent];
   const shown = done ?? preview;
   const [keys, partKeys] = [preview, previews.part.data].map((each) => (each ? changesIn(each) : 0)) as [
@@ -138,12 +147,13 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
   const isOver = done !== undefined || keys === 0;
   const offersPart =
     done === undefined && (preview ?? error) !== undefined && partKeys > 0 && partKeys !== keys;
-  const confirm: Submit = async (_, caller) =>
-    isOver
-      ? close()
-      : setDone(
-          await sendRollback(caller, "undo", { ...queries[extent], revision, previewed: preview!.revision }),
-        );
+  const confirm: Submit = async (_, caller) => {
+    if (isOver) return close();
+    setDone(
+      await sendRollback(caller, "undo", { ...queries[extent], revision, previewed: preview!.revision }),
+    );
+    setExpected(keys);
+  };
   return (
     <Form
       verb={isOver ? "Close" : `Undo ${keysText(keys)}`}
@@ -155,7 +165,9 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
       <Problem error={done ? undefined : error} />
       {shown && (
         <>
-          <p role="status">{statusOf(shown, extent === "part")}</p>
+          <Outcome changed={done ? changesIn(done) : 0} expected={expected}>
+            {statusOf(shown, extent === "part")}
+          </Outcome>
           <EffectTable keys={shown.keys} />
         </>
       )}

@@ -6,8 +6,8 @@ import { Button, DialogButton, Form, type Submit } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
-import { write, writeOnce } from "../write.ts";
-import { EffectTable, type Rollback, sendRollback } from "./folder-rollback.tsx";
+import { takesIdempotencyKeys, write, writeOnce } from "../write.ts";
+import { EffectTable, Outcome, type Rollback, sendRollback } from "./folder-rollback.tsx";
 import { countOf, pagesOf, rowsMax } from "./listing.ts";
 
 /** The search for leases reads the values too, so it ends after this many pages of at most 1 MiB. */
@@ -17,6 +17,8 @@ interface Deletion {
   readonly deleted: number;
   /** A large deletion takes several. A server of an earlier release names none. */
   readonly revisions?: readonly number[];
+  /** The keys that the dialog has counted, or 0 if an idempotency key makes the answer certain. */
+  readonly expected: number;
 }
 
 interface DeletionProps {
@@ -41,20 +43,24 @@ export function DeletionButton({ hasKeys, ...props }: DeletionProps & { readonly
 function Steps({ prefix, deleted, close }: DeletionProps & { readonly close: () => void }) {
   const [deletion, setDeletion] = useState<Deletion>();
   const [undos, setUndos] = useState<readonly Rollback[]>([]);
+  // The prefix may have been on the screen for hours.
+  const { data: total } = useLoad(() => countOf({ prefix }), []);
   const query = queryOf({ prefix });
   if (deletion === undefined) {
     const send: Submit = async (_, caller) => {
+      let isCertain = takesIdempotencyKeys();
       const response = await write(caller, "DELETE", "kv", { query, signal: null }).catch((error) => {
         if (!hasStatus(error, 400)) throw error;
         // Too many keys for one transaction, and so for an idempotency key.
+        isCertain = false;
         return writeOnce(caller, "DELETE", "kv", { query, signal: null });
       });
-      setDeletion(await response.json().catch(unreadable));
+      setDeletion({ ...(await response.json().catch(unreadable)), expected: isCertain ? 0 : (total ?? 1) });
       deleted();
     };
     return (
       <Form key="question" verb="Delete" cancel={close} submit={send}>
-        <Warning prefix={prefix} />
+        <Warning prefix={prefix} total={total} />
       </Form>
     );
   }
@@ -66,6 +72,7 @@ function Steps({ prefix, deleted, close }: DeletionProps & { readonly close: () 
     }
   };
   const restored = undos.reduce((sum, { counts }) => sum + counts.restore, 0);
+  const skipped = undos.reduce((sum, { counts }) => sum + counts.skip, 0);
   const left = undos.flatMap(({ keys }) => keys.filter(({ action }) => action !== "restore"));
   const closing = <Button onClick={close}>Close</Button>;
   return (
@@ -77,9 +84,15 @@ function Steps({ prefix, deleted, close }: DeletionProps & { readonly close: () 
       submit={undo}
       choices={rest.length === 0 && closing}
     >
-      <p role="status">
-        {undos.length === 0 ? "Deleted" : `Brought back ${count(restored)} of`} {keysText(deletion.deleted)}.
-      </p>
+      {undos.length === 0 ? (
+        <Outcome changed={deletion.deleted} expected={deletion.expected}>
+          Deleted {keysText(deletion.deleted)}.
+        </Outcome>
+      ) : (
+        <Outcome changed={restored} expected={rest.length === 0 ? deletion.deleted - skipped : 0}>
+          Brought back {count(restored)} of {keysText(deletion.deleted)}.
+        </Outcome>
+      )}
       {left.length > 0 && <EffectTable keys={left} />}
     </Form>
   );
@@ -96,9 +109,7 @@ async function leasedKeysOf(prefix: string): Promise<{ leased: object[]; checked
   return { leased, checked, isAll: true };
 }
 
-/** Counts again, because the prefix may have been on the screen for hours. */
-function Warning({ prefix }: { prefix: string }) {
-  const { data: total } = useLoad(() => countOf({ prefix }), []);
+function Warning({ prefix, total }: { prefix: string; total: number | undefined }) {
   const { data, error } = useLoad(() => leasedKeysOf(prefix), []);
   const [first] = data?.leased ?? [];
   return (

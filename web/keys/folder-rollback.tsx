@@ -3,7 +3,7 @@ import { queryOf } from "../access/scope.ts";
 import { type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import { DialogButton, Field, Form, type Submit } from "../parts/controls.tsx";
-import { emptyKey, Table } from "../parts/layout.tsx";
+import { Answer, emptyKey, type Parent, Table } from "../parts/layout.tsx";
 import { keysText } from "../quantities.ts";
 import { type Caller, writeOnce } from "../write.ts";
 
@@ -38,6 +38,21 @@ export async function sendRollback(caller: Caller, path: Path, query: Query): Pr
 
 export const changesIn = ({ counts }: Rollback) => counts.restore + counts.revert + counts.delete;
 
+/**
+ * Shows the outcome of a write without an idempotency key. If it has changed fewer keys than expected, the answer may be that
+ * to the browser's second request. See `DoubtfulRefusal`.
+ */
+export function Outcome({ changed, expected, children }: Parent & { changed: number; expected: number }) {
+  const isShort = changed < expected;
+  const doubt = `${changed === 0 ? "The" : "Other"} keys had changed already. If the browser has sent the request twice, your change may have been saved for them by the first one. Check that in Changes.`;
+  return (
+    <>
+      {(changed > 0 || !isShort) && <p role="status">{children}</p>}
+      <Answer tone="warn" text={isShort ? doubt : undefined} />
+    </>
+  );
+}
+
 export function RollbackButton({ prefix }: { prefix: string }) {
   return (
     <DialogButton
@@ -51,6 +66,7 @@ export function RollbackButton({ prefix }: { prefix: string }) {
 /** Asks for the time, shows the preview, and then what was done. */
 function Steps({ prefix, close }: { prefix: string; close: () => void }) {
   const [shown, setShown] = useState<Rollback>();
+  const [done, setDone] = useState<Rollback>();
   const query = queryOf({ prefix });
   if (shown === undefined)
     return (
@@ -64,22 +80,22 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         <p>Keys that are younger are deleted. To take back a single change, use Undo in Changes.</p>
       </Form>
     );
-  const { dryRun, to, revision, counts, keys } = shown;
+  const { to, revision, counts, keys } = done ?? shown;
   const count = changesIn(shown);
-  if (!dryRun)
+  if (done)
     return (
       <Form key="done" verb="Close" submit={async () => close()}>
-        <p role="status">
-          Rolled back {keysText(count)}. To undo that, roll back to revision {revision}.
+        <Outcome changed={changesIn(done)} expected={count}>
+          Rolled back {keysText(changesIn(done))}. To undo that, roll back to revision {revision}.
           {counts.conflict > 0 && ` Left ${keysText(counts.conflict)} that changed after the preview.`}
-        </p>
+        </Outcome>
         {counts.conflict > 0 && <EffectTable keys={keys.filter(({ action }) => action === "conflict")} />}
       </Form>
     );
   const confirm: Submit = async (_, caller) =>
-    setShown(
-      count === 0 ? undefined : await sendRollback(caller, "rollback", { ...query, to, previewed: revision }),
-    );
+    count === 0
+      ? setShown(undefined)
+      : setDone(await sendRollback(caller, "rollback", { ...query, to, previewed: revision }));
   return (
     <Form
       key="preview"

@@ -3,7 +3,7 @@
 import { ApiError, hasStatus, hexKey, type Query, unreadable } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil, readStatus } from "../cluster/clock.ts";
-import { type Caller, write } from "../write.ts";
+import { type Caller, DoubtfulRefusal, UnknownOutcome, write } from "../write.ts";
 import { requestKeys } from "./local-copy.tsx";
 
 export interface Version {
@@ -34,6 +34,12 @@ export async function getKey(key: string, revision?: number): Promise<Version | 
   }
 }
 
+/** Whether the key has this value, or with null does not exist. */
+async function hasValue(key: string, value: Bytes | null): Promise<boolean> {
+  const stored = (await getKey(key))?.value;
+  return stored?.length === value?.length && (stored ?? []).every((byte, at) => byte === value![at]);
+}
+
 /** Returns the revision of the change. */
 async function change(
   caller: Caller,
@@ -53,6 +59,10 @@ async function change(
     return Number(response.headers.get("Kvraft-Revision"));
   } catch (error) {
     if (!hasStatus(error, 412) && !(method === "DELETE" && hasStatus(error, 404))) throw error;
+    if (error instanceof DoubtfulRefusal && (await hasValue(key, body).catch(() => true)))
+      throw new UnknownOutcome(
+        new Error("The key has changed, and the browser may have sent the request twice."),
+      );
     const found = seen ? `The key has changed since revision ${seen.modified}` : "The key exists already";
     throw new ApiError(412, `${found}. Nothing was written.`, (error as ApiError).code);
   }

@@ -2,6 +2,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import type { Rights } from "../access/rights.ts";
 import { queryOfRange } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
+import { isOutage } from "../api.ts";
 import { bytesIn, escapedExceptEnds, hexOf, unescaped, withVisibleEnds } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
@@ -11,6 +12,7 @@ import { type Listing, pagesOf, rowsMax } from "./listing.ts";
 
 /** The search begins when the user has stopped typing for this long. */
 const typingMs = 200;
+const retryMs = 1_000;
 /** One round of the search ends at either limit. The user can then ask for another one. */
 const matchesPerRound = 100;
 const keysPerRound = 100_000;
@@ -83,6 +85,11 @@ export function KeyMatches({ part, selected, linkOf }: MatchesProps) {
       clearTimeout(timer);
     };
   }, [steps, round]);
+  useLayoutEffect(() => {
+    if (!isOutage(found.error)) return undefined;
+    const timer = setTimeout(() => setSteps(search(part, rights)), retryMs);
+    return () => clearTimeout(timer);
+  }, [found.error]);
   const searchOn = () => {
     setFound({ ...found, state: "searching" });
     setRound(round + 1);

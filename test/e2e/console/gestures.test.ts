@@ -39,6 +39,11 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
     await doubleClick(tab, "Delete", "Undo");
     expect(writes).toEqual(["DELETE"]);
     await doubleClick(tab, "Undo", "Delete");
+    await tab.button("Delete").hover();
+    await tab.page.mouse.down({ clickCount: 2 });
+    await tab.page.mouse.up({ clickCount: 2 });
+    await tab.page.keyboard.press("Space");
+    await tab.page.waitForResponse("**/v1/figures");
     expect([writes, await site.client.get("twice")]).toEqual([["DELETE", "PUT"], "1"]);
   });
 
@@ -122,12 +127,17 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
       await tab.see("read all keys", ".grant");
     });
 
-    test("of a range needs no end", async () => {
-      await using tab = await beginGrant("late");
+    test.each([
+      ["end", "Start", { start: "m" }],
+      ["start", "End", { end: "m" }],
+    ])("of a range with no %s needs a confirmation", async (open, field, bounds) => {
+      await using tab = await beginGrant(open);
       await tab.click("Range");
-      await tab.page.fill("[name=Start]", "m");
+      await tab.page.fill(`[name=${field}]`, "m");
       await tab.click("Grant");
-      expect(await grantsOf(tab, "late")).toEqual([{ access: "read", start: "m" }]);
+      await tab.see(`This range has no ${open}`, "dialog [role=alert]");
+      await tab.click("Grant anyway");
+      expect(await grantsOf(tab, open)).toEqual([{ access: "read", start: "", ...bounds }]);
     });
 
     test("gets the advice of the command line", async () => {
@@ -159,6 +169,28 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
       expect(await tab.page.inputValue("[name=role]")).toBe("");
       expect(await tab.page.locator("dialog form:invalid").count()).toBe(1);
     });
+  });
+
+  test.each([".", ".."])("a user or a role named %s causes no request for another path", async (dots) => {
+    const { users, roles } = site.client;
+    const other = `other${dots.length}`;
+    for (const name of [dots, other])
+      await Promise.all([users.add(name, "a long password"), roles.add(name)]);
+    await Promise.all([users.grant(dots, other), users.grant(other, dots)]);
+    await using tab = await site.open("#users");
+    const writes = writesOf(tab);
+    for (const name of [
+      `Revoke ${other} from ${dots}`,
+      `Revoke ${dots} from ${other}`,
+      `Delete user ${dots}`,
+      `Delete role ${dots}`,
+    ]) {
+      await tab.click(name);
+      await tab.page.keyboard.press("Control+Enter");
+      await tab.see("A browser cannot send the name", "dialog [role=alert]");
+      await tab.click("Cancel");
+    }
+    expect(writes).toEqual([]);
   });
 
   test("the deletion of a prefix names what cannot come back, and offers to undo exactly itself", async () => {

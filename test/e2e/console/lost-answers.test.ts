@@ -8,7 +8,7 @@ import type { TeamTab } from "./team-tab.ts";
 
 // Goal: if the answer to a write is lost, the console finds out the outcome, or says that it does not know.
 
-type Fault = "502" | "lost connection" | "429" | "503";
+type Fault = "502" | "lost connection" | "429" | "503" | "resent";
 
 /**
  * Lets a proxy answer the next writes with `faults`. It passes on all but those that get 429 or 503. Returns a list that gets the
@@ -25,6 +25,8 @@ async function spoil(tab: TeamTab, ...faults: Fault[]): Promise<(string | undefi
     if (fault === undefined) return route.continue();
     if (fault !== "429" && fault !== "503")
       await fetch(sent.url(), { method: sent.method(), headers: sent.headers(), body: sent.postData() });
+    // As a browser does when the connection closes before the answer.
+    if (fault === "resent") return route.continue();
     return fault === "lost connection" ? route.abort() : route.fulfill({ status: Number(fault) });
   });
   return keys;
@@ -121,6 +123,54 @@ describe.skipIf(chromiumPath === null)("a write of the console whose answer is l
     await tab.click("Add");
     await tab.see("may have been saved", "dialog [role=alert]");
     expect(keys).toEqual([undefined]);
+  });
+
+  test.each([
+    ["an undo of a deletion", ["Delete all keys that start with twice/", "Delete"], "Undo this deletion"],
+    [
+      "an undo in Changes",
+      ["Changes of the keys that start with twice/", "Undo revision NEWEST"],
+      "Undo 1 key",
+    ],
+    ["a rollback", ["Roll back the keys that start with twice/"], "Roll back 1 key"],
+  ])("may have been saved, if the browser has sent %s twice", async (kind, buttons, last) => {
+    await site.client.put("twice/a", "old");
+    const revision = await site.client.put("twice/a", "new");
+    await using tab = await site.open("#keys?folder=twice/");
+    for (const name of buttons) await tab.click(name.replace("NEWEST", `${revision}`));
+    if (kind === "a rollback") await tab.page.keyboard.type(`${revision - 1}\n`);
+    await tab.button(last).waitFor();
+    await spoil(tab, "resent");
+    await tab.click(last);
+    await tab.see("may have been saved", "dialog [role=alert]");
+    expect(await tab.textsOf("dialog form [role=status]")).toEqual([]);
+    expect(await site.client.get("twice/a")).toBe(last === "Undo this deletion" ? "new" : "old");
+  });
+
+  test("may have been saved below level 9, if the browser has sent it twice, and a conflict is still one", async () => {
+    await using cluster = new Cluster({ nodes: 1, settings: { levelMax: 8 } });
+    const [url] = await startWithHttp(cluster);
+    const client = cluster.client({ timeoutMs: 30_000 });
+    await client.roles.add("old");
+    for (const [hash, ...buttons] of [
+      ["#keys?key=a/key", "Edit", "Save"],
+      ["#keys?key=a/key", "Delete"],
+      ["#keys?folder=a/", "Delete all keys that start with a/", "Delete"],
+      ["#users", "Delete role old", "Delete"],
+    ]) {
+      await client.put("a/key", "1");
+      await using tab = await site.open(hash, url);
+      await spoil(tab, "resent");
+      for (const name of buttons) await tab.click(name);
+      await tab.see("may have been saved", "[role=alert]");
+      expect(await tab.page.textContent("main")).not.toMatch(/Nothing was written|Deleted 0/);
+    }
+    await client.put("a/key", "1");
+    await using tab = await site.open("#keys?key=a/key", url);
+    await tab.edit();
+    await client.put("a/key", "theirs");
+    await tab.click("Save");
+    await tab.see(/Nothing was written.*theirs/, "dialog");
   });
 
   test.each(["502", "lost connection"] as const)(

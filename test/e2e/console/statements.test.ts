@@ -37,20 +37,46 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
     expect(await tab.textsOf("td[data-column=Key], .note")).toEqual([`${status}/b`, `${status}/a`]);
   });
 
-  test("a watch has no gap after a visit to one of its keys", async () => {
-    await using tab = await site.open("#watch?prefix=visit/");
-    await tab.see("Live");
-    await site.client.put("visit/a", "");
-    await tab.page.getByRole("link", { name: "visit/a" }).click();
-    await tab.see("visit/a", "[aria-label=Key] h2");
-    await site.client.put("visit/b", "");
-    await tab.page.goBack();
-    await tab.see("Live");
-    await site.client.put("visit/c", "");
-    await tab.see("visit/c", "td");
-    expect(await tab.textsOf("td[data-column=Key]")).toEqual(["visit/c", "visit/b", "visit/a"]);
-    await tab.click("Start again");
-    await tab.see("0 received");
+  test.each(["Back", "the menu"])(
+    "a watch has no gap after a visit to one of its keys and %s",
+    async (way) => {
+      await using tab = await site.open("#watch?prefix=visit/");
+      await tab.see("Live");
+      await site.client.put("visit/a", "");
+      await tab.page.getByRole("link", { name: "visit/a" }).click();
+      await tab.see("visit/a", "[aria-label=Key] h2");
+      await site.client.put("visit/b", "");
+      await (way === "Back" ? tab.page.goBack() : tab.page.getByRole("link", { name: "Watch" }).click());
+      await tab.see("Live");
+      await site.client.put("visit/c", "");
+      await tab.see("visit/c", "td");
+      expect(await tab.textsOf("td[data-column=Key]")).toEqual(["visit/c", "visit/b", "visit/a"]);
+      await tab.click("Start again");
+      await tab.see("0 received");
+    },
+  );
+
+  test("a watch whose first connection is refused has no gap, and says where it has begun", async () => {
+    await using tab = await site.open("#cluster");
+    await tab.see("healthy", "header");
+    await tab.page.route("**/v1/watch*", (route) => route.fulfill({ status: 429 }));
+    await tab.go("#watch?prefix=late/");
+    await tab.see("keeps trying", ".note");
+    const revision = await site.client.put("late/a", "");
+    await tab.page.unrouteAll();
+    await tab.see("late/a", "td");
+    await tab.see(`after revision ${revision - 1}.`, ".note");
+  });
+
+  test("the search continues after an outage", async () => {
+    await site.client.put("hay/needle", "");
+    await using tab = await site.open("#keys");
+    await tab.page.route("**/v1/kv?*", (route) => route.fulfill({ status: 502 }));
+    await tab.page.getByRole("searchbox").fill("needle");
+    await tab.see("status 502", ".matches");
+    await tab.page.unrouteAll();
+    await tab.see("hay/needle", ".matches a");
+    expect(await tab.textsOf(".matches [role=alert]")).toEqual([]);
   });
 
   test("a proxy's 404 does not mean that a key is missing", async () => {

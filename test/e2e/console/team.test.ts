@@ -270,6 +270,26 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     expect(await tab.textsOf(".note")).toEqual([]);
   });
 
+  test("a watch continues after a new login of its user, and not for another user", async () => {
+    await addUser("walt", ["read", { prefix: "walt/" }]);
+    await using tab = await open("walt", "#watch?prefix=walt/");
+    const endLogin = async () => {
+      await root.users.setPassword("walt", password);
+      await tab.see("Log in", "h1");
+    };
+    await tab.see("Live");
+    await endLogin();
+    await root.put("walt/missed", "1");
+    await tab.logIn("walt");
+    await tab.see("walt/missed", "td");
+    await tab.go("#keys");
+    await endLogin();
+    await tab.logIn("rita");
+    expect(await tab.page.getByRole("link", { name: "Watch" }).getAttribute("href")).toBe("#watch");
+    await tab.go("#watch?prefix=walt/");
+    await tab.see(/^0 received/, "small");
+  });
+
   test("a conflict says that the key has lost its lease", async () => {
     const lease = await root.leases.grant({ ttlMs: 600_000 });
     await root.put("teams/shop/leased", "1", { lease });
