@@ -388,6 +388,8 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await press("Delete");
     await see("was deleted at revision");
     expect(await client.get("deleted")).toBeUndefined();
+    // Undo appears when the page has checked the lease.
+    await page.getByRole("button", { name: "Undo", exact: true }).waitFor();
     await press("u");
     await see("second", "pre");
     await click(`Show revision ${first}`);
