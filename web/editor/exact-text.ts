@@ -66,10 +66,6 @@ const typingOverSelection = EditorView.domEventHandlers({
     !view.composing &&
     !view.state.selection.main.empty &&
     type(view, data ?? ""),
-  compositionstart(_, view) {
-    const { from, to } = view.state.selection.main;
-    if (view.state.doc.lineAt(from).to < to) type(view, "");
-  },
 });
 
 /** Inserts dropped files as they are. CodeMirror would remove a byte order mark, and replace all bytes that are not UTF-8. */
