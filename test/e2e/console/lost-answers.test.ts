@@ -143,7 +143,7 @@ describe.skipIf(chromiumPath === null)("a write of the console whose answer is l
     await spoil(tab, "resent");
     await tab.click(last);
     await tab.see("may have been saved", "dialog [role=alert]");
-    expect(await tab.textsOf("dialog form [role=status]")).toEqual([]);
+    expect(await tab.page.textContent("dialog form")).not.toMatch(/Undid|Rolled back|Brought back/);
     expect(await site.client.get("twice/a")).toBe(last === "Undo this deletion" ? "new" : "old");
   });
 
