@@ -67,6 +67,11 @@ export class FeatureLevelRaiser {
     if (this.#mayPropose(level) && this.#hasWaited) this.#proposeIfAllHaveWaited(level);
   }
 
+  /** A rise would halt a standby that does not support the next level, so the wait begins only after its upgrade. */
+  noticeStandby(supported: FeatureLevel): void {
+    if (supported <= this.#replica.machine.featureLevel) this.#wait.reset();
+  }
+
   stop(): void {
     this.#wait.close();
   }

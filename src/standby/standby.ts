@@ -4,6 +4,7 @@ import type { StandbyAnswer, StandbyRequest } from "../api/calls/standby.ts";
 import { ServiceError } from "../api/service-error.ts";
 import type { StandbyStatus } from "../api/status.ts";
 import type { StandbySettings } from "../config/config.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { unreachable } from "../lib/assert.ts";
@@ -216,8 +217,9 @@ export class Standby {
     }
   }
 
-  /** Answers a standby's request for the next batch of changes. Rejects with a ServiceError. */
-  async feed(request: FeedRequest, connection: object): Promise<FeedAnswer> {
+  /** Answers the request of a standby, which supports `level`, for the next batch of changes. Rejects with a ServiceError. */
+  async feed(request: FeedRequest, connection: object, level: FeatureLevel): Promise<FeedAnswer> {
+    this.#host.replica.levelRaiser.noticeStandby(level);
     return this.#sourceSide.feed(request, connection);
   }
 

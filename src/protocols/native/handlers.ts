@@ -70,6 +70,6 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       ),
 
     standby: (request, caller) => caller.answerLater(standby.ask(request)),
-    feed: (request, caller) => caller.answerLater(standby.feed(request, caller.source)),
+    feed: (request, caller) => caller.answerLater(standby.feed(request, caller.source, caller.level)),
   };
 }

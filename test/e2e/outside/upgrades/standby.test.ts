@@ -57,6 +57,19 @@ describe.each(["source", "standby"])("with the previous release as the %s", (old
   });
 });
 
+test("a source does not finalize by itself while a standby of the previous release follows it", async () => {
+  await using sites = new Sites({ settings: { upgrade: { finalizeAfter: "8s" } } }, {});
+  const { source, standby } = sites;
+  for (const site of [source, standby]) site.servers[0].binary = await programOf(previousRelease);
+  const { atSource } = await sites.start();
+  await restartWith(source, binary);
+  await awaitFollowing(standby);
+  await Bun.sleep(12_000);
+  expect((await atSource.status())[0].level).toBe(minSupportedLevel);
+  await restartWith(standby, binary);
+  await source.awaitStatus("the finalization", ([{ level }]) => level === supportedLevel);
+});
+
 test("members of both releases agree on the state of a cluster that has noted its promotion", async () => {
   await using sites = new Sites({ settings: notFinalized }, { nodes: 3, limits: { agreementEntries: 16 } });
   const { standby } = sites;
