@@ -217,7 +217,7 @@ export class Standby {
     }
   }
 
-  /** Answers the request of a standby, which supports `level`, for the next batch of changes. Rejects with a ServiceError. */
+  /** Answers a standby that supports `level` with the next batch of changes. Rejects with a ServiceError. */
   async feed(request: FeedRequest, connection: object, level: FeatureLevel): Promise<FeedAnswer> {
     this.#host.replica.levelRaiser.noticeStandby(level);
     return this.#sourceSide.feed(request, connection);
