@@ -73,13 +73,14 @@ export class NewTransaction {
   static run(
     empty: NewTransaction,
     asked: WireTransaction,
+    name = "run the transaction",
   ): Promise<WireResult & { readonly revision: number }> {
     const { send, options } = empty.#origin;
     const read = (payload: ByteReader, { revision }: AnswerHead) => {
       const { isTrue, results } = decodeTransactionResult(payload, asked);
       return { isTrue, results, revision };
     };
-    return send("run the transaction", changeOf(asked), read, options);
+    return send(name, changeOf(asked), read, options);
   }
 
   /** Adds conditions. The servers evaluate them before they run any operation of the transaction. */

@@ -127,7 +127,7 @@ async function put(call: ApiCall): Promise<HttpResponse> {
       error instanceof KVError && error.code === "ErrPermission" && error.outcome === "refused";
     if (!isRefused || isConditional(call)) throw error;
     // The test needs read permission. The result keeps its form, because a repeat may come with other permissions.
-    return tryConditions(call, [testOf(), write], []);
+    return run(call, transactionOf([], [testOf(), write]), "put");
   });
   if (!done.isTrue) throw conditionFalse(done.revision);
   return written(done.revision, done.results[0]!.transaction!.isTrue ? 200 : 201);
@@ -183,8 +183,9 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
 function run(
   { client, writeOptions }: ApiCall,
   asked: Transaction,
+  name?: string,
 ): Promise<TransactionResult & { readonly revision: number }> {
-  return NewTransaction.run(client.transaction(writeOptions), asked);
+  return NewTransaction.run(client.transaction(writeOptions), asked, name);
 }
 
 /**
