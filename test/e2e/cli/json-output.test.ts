@@ -11,7 +11,7 @@ afterAll(cleanUp);
 test("with -o json, the commands for health, leases, users, certificates and backups print only JSON", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
   for (const line of [
-    ...["health", "lease grant 1m", "lease list", "init - --servers a,b,c --me a"],
+    ...["health", "lease grant 1m", "lease list", "init - --servers a,b,c --me a --data-dir new"],
     ...["role add r", "role list", "user add u --no-password", "user grant u r", "user list", "user show u"],
     ...["auth status", "cert ca", "cert server db1", "cert client u", "cert revoke certs/u.crt", "cert key"],
     ...["snapshot save backup", "snapshot inspect backup"],
