@@ -54,7 +54,7 @@ export function randomUserRow(prng: Prng): UserRow {
       lastPrincipal: small,
       resets: [randomId(prng)],
     },
-    { kind: "user", name: "", principal: small, generation: 1, hash, roles: [randomText(prng, 20)] },
+    { kind: "user", name: "", principal: small, generation: 1, hash, roles: [`r${randomText(prng, 20)}`] },
     { kind: "role", name: "", permissions: [randomPermission(prng), randomPermission(prng)] },
     { kind: "keys", keys: [{ madeAtMs: large, secret }] },
   ]);
