@@ -1,5 +1,11 @@
 import { expect, test } from "bun:test";
-import { bytesOfCommand, featureLevelCommand, sessionlessTransaction } from "../../../src/kv/command.ts";
+import {
+  bytesOfCommand,
+  featureLevelCommand,
+  roleCommand,
+  sessionlessPut,
+  sessionlessTransaction,
+} from "../../../src/kv/command.ts";
 import { idempotencyLevel } from "../../../src/kv/feature-level.ts";
 import { idempotencyLifeMs } from "../../../src/kv/state-limits.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
@@ -66,4 +72,29 @@ test("repeats, other requests and expiry agree with a model, across restarts", (
       );
     expect(machines[0].idempotencyKeys.bytes).toBe(0);
   });
+});
+
+test("a primary that becomes a standby forgets its keys, also in the store", () => {
+  const store = new MapStore();
+  const machine = new StateMachine(store, 0);
+  const idempotency = { key: filled(16, 1), fingerprint: filled(8, 1) };
+  const session = { name: "s", sequence: 1, acknowledged: 0, bornMs: 1000 };
+  const put = bytesOfCommand({
+    ...sessionlessPut(toUtf8("a"), toUtf8("1")),
+    timeMs: 1000,
+    session,
+    idempotency,
+  });
+  const statusesAt = (index) => {
+    machine.save();
+    return [machine, new StateMachine(store, index)].map(
+      (each) => each.idempotencyKeys.answerTo(idempotency, 0, 1000)?.status,
+    );
+  };
+  applyWhole(machine, 1, featureLevelCommand(idempotencyLevel));
+  applyWhole(machine, 2, put);
+  expect(statusesAt(2)).toEqual(["OK", "OK"]);
+  const other = { kind: "kvraft", clusterId: "00000000000000aa", address: "db2:5001" };
+  applyWhole(machine, 3, roleCommand({ ...machine.role, version: 1, epoch: 1, role: "following", other }));
+  expect(statusesAt(3)).toEqual([undefined, undefined]);
 });
