@@ -187,6 +187,7 @@ export class KVServer {
     this.#scope.every(watchDirectoryEveryMs, () => this.#watchDirectory());
     this.monitor.measureDisk();
     this.security.start(this.#scope, {
+      nodeId: () => this.#lifecycle.identity.nodeId,
       members: () => this.#node?.replica.members.inForce.list ?? [],
       isAuthEnabled: () => this.#node?.replica.machine.users.meta.isEnabled === true,
       each: (role, visit) => this.#ports.each(role, visit),

@@ -36,6 +36,7 @@ type Link = Pick<Connection, "socket" | "key" | "isOpen" | "remote" | "terminate
 
 /** Gives `ServerSecurity` access to the running server's member list and incoming connections. */
 export interface Guarded {
+  nodeId(): string;
   members(): readonly Member[];
   isAuthEnabled(): boolean;
   each(role: HelloRole, visit: (connection: Connection<ConnectionInfo>) => void): void;
@@ -135,8 +136,11 @@ export class ServerSecurity {
   get whyNoPeers(): string | undefined {
     if (!this.#takesPeersWithTls)
       return "this server uses TLS for clients, and takes no members until it has peerTls or clusterKey";
-    // A cluster that has several members already must still be able to repair itself.
-    return this.letsAnybodyJoin && this.#server!.members().length === 1
+    if (!this.letsAnybodyJoin) return undefined;
+    // A cluster that has several members already must still be able to repair itself. A server that joins one passes
+    // through the time in which another server was the only member.
+    const [first, second] = this.#server!.members();
+    return second === undefined && first?.nodeId === this.#server!.nodeId()
       ? "this server requires a login, and takes no members until it has clusterKey or peerTls"
       : undefined;
   }
