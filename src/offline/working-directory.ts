@@ -17,7 +17,14 @@ export async function checkWorkingDirectory(
   const { BunDisk } = await import("../env/disk/bun-disk.ts");
   const { holdsData } = await import("./layout.ts");
   const disk = new BunDisk();
-  const beside = others.find((other) => holdsData(disk, other));
+  const beside = others.find((other) => {
+    try {
+      return holdsData(disk, other);
+    } catch {
+      // Another user's closed directory may have data, and this server needs no access to it.
+      return true;
+    }
+  });
   if (beside === undefined) return [];
   const [usedText, besideText] = [JSON.stringify(used), JSON.stringify(beside)];
   const advice = `To use the other data, set dataDir: ${besideText}. To use this directory, set dataDir: ${usedText}`;

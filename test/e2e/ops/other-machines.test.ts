@@ -2,6 +2,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,
+  chownSync,
   copyFileSync,
   mkdirSync,
   readFileSync,
@@ -181,6 +182,22 @@ describe.if(canMount)("unusual mounts and users", () => {
     await until("a backup", () => /made the backup|are free/.test(cluster.logOf(0)));
     expect(cluster.logOf(0)).toContain("made the backup");
     expect(await chooseSpool({ dataDir: disk, bytes: 1 }, "test")).toMatchObject({ parent: disk });
+  });
+
+  test("another user's closed directory beside the configuration counts as one with data", async () => {
+    const [etc, home] = [temporaryDirectory(), temporaryDirectory()];
+    copyFileSync(binary, `${etc}/kvraft`);
+    writeFileSync(`${etc}/kvraft.yml`, "servers: [127.0.0.1:5001]\ndataDir: data\n");
+    mkdirSync(`${etc}/data`, { mode: 0o700 });
+    chmodSync(etc, 0o755);
+    chmodSync(home, 0o777);
+    const asNobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", `${etc}/kvraft`];
+    const check = () => run([...asNobody, "server", "--check-config", `${etc}/kvraft.yml`], { cwd: home });
+    const advice = expect.stringContaining(`set dataDir: "${home}/data"`);
+    expect(await check()).toMatchObject({ status: 2, stderr: advice });
+    mkdirSync(`${home}/data/store`, { recursive: true });
+    for (const path of ["data", "data/store"]) chownSync(`${home}/${path}`, 65534, 65534);
+    expect(await check()).toMatchObject({ status: 0, stderr: advice });
   });
 
   test("another user's closed directory holds no configuration, but an unreadable one is an error", async () => {
