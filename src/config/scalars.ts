@@ -103,12 +103,17 @@ export function readClusterId(from: Mapping, key: string): string | undefined {
 
 const variablePattern = /\$\{[^}]*\}|\$\(\w+\)|\$[A-Za-z_]\w*|%[A-Za-z_]\w+%/;
 
+/** Such a path is relative, so the data would lie in the working directory instead of on the intended volume. */
+export function beginsWithVariable(path: string): boolean {
+  return variablePattern.exec(path)?.index === 0;
+}
+
 export function readPath(from: Mapping, key: string, otherwise: string): string | undefined {
   const text = String(from.get(key)?.scalar);
   const wanted = text.startsWith("~")
     ? "a full path, because ~ stands only for the home directory of this process, as in ~/data (./~ is a directory " +
       "of that name)"
-    : variablePattern.exec(text)?.index === 0
+    : beginsWithVariable(text)
       ? "a full path, because kvraft expands no variables (with ./ in front, it names a directory that is really " +
         "called so, which an earlier start may have created)"
       : "a path as text";
@@ -118,9 +123,8 @@ export function readPath(from: Mapping, key: string, otherwise: string): string 
 /** Returns the path that a value names, with the home directory for a leading `~/`. Undefined if it is no path. */
 export function pathIn(from: Mapping, { scalar, shown, line, key }: Located): string | undefined {
   if (typeof scalar !== "string" || scalar.trim() === "" || scalar.includes("\0")) return undefined;
+  if (beginsWithVariable(scalar)) return undefined;
   const variable = variablePattern.exec(scalar);
-  // Such a path is relative, so the data would lie in the working directory instead of on the intended volume.
-  if (variable?.index === 0) return undefined;
   if (variable !== null)
     from.problems.warn(
       line,

@@ -8,6 +8,7 @@ import {
 } from "../../address/address.ts";
 import { serversMax } from "../../config/config.ts";
 import { byHostName, placesOfHost } from "../../config/own-place.ts";
+import { beginsWithVariable } from "../../config/scalars.ts";
 
 /** A question that `kvraft init` asks. The user can also give the answer on the command line, with `flag`. */
 export interface Question<Answer> {
@@ -74,8 +75,8 @@ export function dataDirQuestion(proposal: string): Question<string> {
     flag: "data-dir",
     text: "In which directory does this server keep its data?",
     proposal,
-    wanted: "a path without ~",
-    parse: (text) => (text === "" || text.startsWith("~") ? undefined : text),
+    wanted: "a path without ~ or a variable",
+    parse: (text) => (text === "" || text.startsWith("~") || beginsWithVariable(text) ? undefined : text),
   };
 }
 

@@ -68,6 +68,7 @@ test.each([
   ["--servers a.test:1,a.test:2,c.test", "--me is missing"],
   ["--servers a,b,c --me 3", "from 0 to 2"],
   ["--servers a --data-dir ~/x", "without ~"],
+  ["--servers a --data-dir $HOME/x", "or a variable"],
   ["--servers a --http a:5001", "another port"],
 ])("init %s is refused and leaves no file", async (flags, text) => {
   const directory = temporaryDirectory();
