@@ -25,6 +25,8 @@ const harmlessCommands: ReadonlySet<string> = new Set([
   "persist",
   "lease show",
   "lease revoke",
+  "user show",
+  "role show",
   "status",
   "health",
   "upgrade status",

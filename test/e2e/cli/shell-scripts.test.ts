@@ -48,6 +48,8 @@ test("a script for repl continues after a missing key, and after an else that wr
   const lines = ["get none", "ttl none", "history none", "delete none", "expire none 1h", "persist none"];
   const script = [
     ...lines,
+    "user show none",
+    "role show none",
     "txn",
     "if exists none",
     "put branch then",
