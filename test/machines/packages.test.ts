@@ -56,15 +56,17 @@ describe.each([
     expect(await guest.run(`systemctl restart kvraft; ${client} get a 2> /dev/null`)).toBe("1");
   });
 
-  test("tells the operator of an open server to choose secure, until the unit has the variable", async () => {
+  test("says at an upgrade why the server would not start again, such as a missing choice of secure", async () => {
     const script = await Bun.file("ops/release/packages/postinstall.sh").text();
     const configure = () => guest.run(`sh 2>&1 << 'SCRIPT'\n${script}SCRIPT`);
     const override = "/etc/systemd/system/kvraft.service.d";
-    expect(await configure()).not.toContain("KVRAFT_SECURE");
+    expect(await configure()).not.toContain("start again");
     await guest.run("sed -i.secure /^secure:/d /etc/kvraft/kvraft.yml");
     const [lines] = /\[Service\]\n.*/.exec(await configure());
     await guest.run(`mkdir ${override}; echo '${lines}' > ${override}/override.conf`);
-    expect(await configure()).not.toContain("KVRAFT_SECURE");
+    expect(await configure()).not.toContain("start again");
+    await guest.run("echo backup: >> /etc/kvraft/kvraft.yml");
+    expect(await configure()).toMatch(/may not start again.*backup/s);
     await guest.run(`rm -r ${override}; mv /etc/kvraft/kvraft.yml{.secure,}; systemctl daemon-reload`);
   });
 

@@ -13,16 +13,22 @@ fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # The next start may come unattended, after a crash or a reboot.
-if [ -e /etc/kvraft/kvraft.yml ] && ! systemctl show --property=Environment kvraft | grep -q KVRAFT_SECURE= &&
-  (cd /var/lib/kvraft && runuser -u kvraft -- kvraft server --check-config /etc/kvraft/kvraft.yml 2>&1) |
-  grep -q 'the setting secure is missing'; then
-  cat >&2 << 'END'
+variables=$(systemctl show --property=Environment --value kvraft)
+check='kvraft server --check-config /etc/kvraft/kvraft.yml'
+if [ -e /etc/kvraft/kvraft.yml ] &&
+  ! problem=$(cd /var/lib/kvraft && runuser -u kvraft -- env -S "$variables $check" 2>&1); then
+  case $problem in
+    *'the setting secure is missing'*)
+      cat << 'END'
 kvraft: Other machines can reach this server, so it does not start again until you have chosen the setting secure.
 To continue as before, run "systemctl edit kvraft" now, and add these lines, which allow a rollback:
   [Service]
   Environment=KVRAFT_SECURE=false
 "Secure a running cluster" in docs/security.md has the steps for secure: true.
 END
+      ;;
+    *) printf '%s\n' "kvraft: The server may not start again. Correct its configuration now, until \"$check\" passes:" "$problem" ;;
+  esac >&2
 fi
 if systemctl --quiet is-active kvraft; then
   echo 'kvraft: The server still runs the previous binary. Run "systemctl restart kvraft" on one member at a time.'
