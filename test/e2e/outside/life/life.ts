@@ -333,6 +333,8 @@ export class Life {
 
   async enableAuthentication(): Promise<void> {
     const { site } = this;
+    // Without a key, a cluster that other machines can join refuses authentication, or new members afterwards.
+    if (this.habits.hasMachines) await this.#addClusterKey();
     await site.must(["user", "add", "root", ...patient], undefined, "a long password\n");
     await site.must(["user", "grant", "root", "admin", ...patient]);
     Object.assign(site.variables, { KVRAFT_USER: "root", KVRAFT_PASSWORD: "a long password" });
