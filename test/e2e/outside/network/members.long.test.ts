@@ -13,6 +13,8 @@ const heartbeatsPass = "Its leader stays while its heartbeats pass, although its
 const differences = {
   "hole, out, at the leader": heartbeatsPass,
   "hole, both, at the leader": heartbeatsPass,
+  "throttle, out, at the leader":
+    "In some runs, a member passes its probe right after a read has failed there.",
 };
 
 const inLane = lanes(6);
