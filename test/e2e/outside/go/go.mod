@@ -139,3 +139,6 @@ require (
 )
 
 tool go.etcd.io/etcd/etcdutl/v3
+
+// etcd's common tests import it. go mod tidy does not see them, and removes this line.
+require go.etcd.io/gofail v0.2.0 // indirect
