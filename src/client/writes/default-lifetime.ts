@@ -64,7 +64,7 @@ function withLifetime(transaction: Transaction, lifetime: PutLifetime): Transact
         return { ...operation, ...lifetime };
       // Only an `add` needs wrapping, unless the transaction also puts its key: that put sets the TTL and the lease.
       if (operation.type !== "add" || putKeys.has(keyAsMapKey(operation.key))) return operation;
-      if (Object.values(lifetime).includes(undefined))
+      if (Object.values<unknown>(lifetime).includes(undefined))
         throw new TypeError(
           'Cannot add to a key with the lifetime "none": a counter keeps its lifetime; use persist to remove its TTL',
         );
