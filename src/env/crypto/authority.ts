@@ -140,8 +140,9 @@ async function open(ca: KeyPair) {
 
 function alternativeNames(hosts: readonly string[]): x509.Extension {
   return new x509.SubjectAlternativeNameExtension(
-    hosts.map((host) =>
-      isIP(host) === 0 ? { type: "dns", value: host } : { type: "ip", value: certifiedIp(host) },
+    hosts.map(
+      (host): x509.JsonGeneralName =>
+        isIP(host) === 0 ? { type: "dns", value: host } : { type: "ip", value: certifiedIp(host) },
     ),
   );
 }

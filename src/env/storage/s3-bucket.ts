@@ -125,7 +125,11 @@ export class S3Bucket {
     // Proxies change these headers, so they are not signed. Ranges count the stored bytes.
     if (range !== undefined) signed.headers.set("range", range);
     signed.headers.set("accept-encoding", "identity");
-    return this.#http.send(url, { method, headers: signed.headers, ...(body && { body }) }, answerMs);
+    return this.#http.send(
+      url,
+      { method, headers: signed.headers, ...(body && { body: body as Uint8Array<ArrayBuffer> }) },
+      answerMs,
+    );
   }
 }
 

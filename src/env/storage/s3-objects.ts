@@ -30,7 +30,11 @@ export async function listObjects(
 ): Promise<{ sizes: Map<string, number>; isWhole: boolean }> {
   const sizes = new Map<string, number>();
   for (let token: string | undefined; ; ) {
-    const from = token ? { "continuation-token": token } : after ? { "start-after": after } : {};
+    const from: Record<string, string> = token
+      ? { "continuation-token": token }
+      : after
+        ? { "start-after": after }
+        : {};
     const query = { "list-type": "2", prefix, delimiter: "/", ...from };
     const page = await bucket.ask({ method: "GET", key: "", query }, (answer) =>
       rootOf(answer, "ListBucketResult"),

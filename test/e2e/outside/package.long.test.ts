@@ -73,6 +73,7 @@ async function useCommand(machine, ...kvraft: string[]): Promise<string> {
 
 async function checkTypes({ directory }): Promise<void> {
   const source = `import { makeKVClient } from "kvraft";
+    ${["cluster-level", "level", "leveldb", "server"].map((name) => `import "kvraft/${name}";`).join("")}
     export const value: string | undefined = await makeKVClient("a:1").get("a");
     // @ts-expect-error: the types are not any.
     await makeKVClient("a:1").put("a", 1);`;
