@@ -70,8 +70,8 @@ test("a cloned machine shows as a fork, and a restore prints a command that work
 
   await using next = new Cluster({ nodes: 1 });
   const restore = ["restore", backup.to, next.servers[0].configPath];
-  expect(await snapshot(...restore)).toMatchObject(says(2, "they are of 3 clusters"));
   const asked = await snapshot(...restore, "--to", "latest");
+  expect(await snapshot(...restore)).toEqual(asked);
   expect(asked).toMatchObject(says(2, "the backups are of 3 clusters"));
   const commands = [...asked.stderr.matchAll(/-i\w+\.kvraft, up to .*saved by .*(:\d+\))\n {4}(kvraft .*)/g)];
   // The second command replaces what the first one has prepared.
