@@ -474,6 +474,15 @@ describe.skipIf(network === undefined || !isThorough)(
       );
     });
 
+    test("the image goes back to the previous release while the upgrade is not finalized", async () => {
+      await upgrade({ image: { tag: previousRelease } });
+      await site.settled();
+      expect(await site.command("version")).toContain(previousRelease);
+      await upgrade({ image: { tag: "" } });
+      await site.settled();
+      expect(await site.command("version")).not.toContain(previousRelease);
+    });
+
     test("after the loss of all volumes, the hook lets a restore begin", async () => {
       const pods = site.podNames(3);
       const uids = pods.map((pod) => site.kubelet.pods.get(pod).uid);
@@ -485,12 +494,6 @@ describe.skipIf(network === undefined || !isThorough)(
       expect(site.kubelet.jobLog).toContain("the members are not synced");
       await site.form(3);
       await site.settled();
-    });
-
-    test("the image goes back to the previous release", async () => {
-      await upgrade({ image: { tag: previousRelease } });
-      await site.settled();
-      expect(await site.command("version")).toContain(previousRelease);
     });
   },
 );
