@@ -13,9 +13,10 @@ const heartbeatsPass = "Its leader stays while its heartbeats pass, although its
 const differences = {
   "hole, out, at the leader": heartbeatsPass,
   "hole, both, at the leader": heartbeatsPass,
-  "throttle, out, at the leader":
-    "In some runs, a member passes its probe right after a read has failed there.",
 };
+
+/** In some runs of this row, a member of etcd passes its probe right after a read has failed there. */
+const racyOnEtcd = { "throttle, out, at the leader": "a ready member serves reads" };
 
 const inLane = lanes(6);
 
@@ -26,7 +27,9 @@ for (const row of rows.filter((each) => titleOf(each).includes(process.env["MATC
   for (const system of row.isOneDown ? ["kvraft"] : ["kvraft", "etcd"])
     test.concurrent(`${system}: ${title}`, async () => {
       const broken = await inLane(() => tryBetweenMembers(system, row));
-      if (system === "kvraft" || !(title in differences)) expect(broken).toEqual([]);
+      if (system === "kvraft") expect(broken).toEqual([]);
+      else if (!(title in differences))
+        expect(broken.filter((each) => each !== racyOnEtcd[title])).toEqual([]);
       else console.log(`etcd, ${title}: ${broken.join(", ") || "passes"}. ${differences[title]}`);
     }, 1_800_000);
 }
