@@ -92,11 +92,13 @@ async function race(world: Sites, standbys: Site[]): Promise<void> {
 async function reseedAfterGap(world: Sites, faults: Faults, standby: Site): Promise<boolean> {
   if (standby.record?.trouble?.kind !== "diverged") return false;
   const source = world.sites.find((site) => site !== standby);
-  const [own, other] = [standby.leader?.member, source.leader?.member];
   // The standby still owes its source the lifting of a fence.
-  if (own === undefined || other === undefined || source.record.role !== "primary") return true;
+  if (!standby.leader?.member || !source.leader?.member || source.record.role !== "primary") return true;
+  // A paused member may still take itself for the leader, so each member is asked.
+  const newest = ({ machines }: Site, field: string) =>
+    Math.max(...machines.map(({ member }) => member?.status[field] ?? 0));
   assert(
-    other.status.compactRevision > own.status.revision,
+    newest(source, "compactRevision") > newest(standby, "revision"),
     `only a gap halts a standby: ${standby.record.trouble.text}`,
   );
   world.count("gaps");
