@@ -1,7 +1,7 @@
 /** One fault between a member and the others. The result lists the invariants that did not hold. */
 import { background } from "../programs.ts";
 import { begin, makeLan, type Row } from "./faults.ts";
-import { every, givesWay, type Member, type System, startCluster, within } from "./members.ts";
+import { every, givesWay, type System, startCluster, within } from "./members.ts";
 
 /** The size of the one put that meets the fault. */
 const largeBytes = { hole: 2000, throttle: 100_000 };
@@ -13,17 +13,6 @@ function stopsWrites({ fault, direction, at, isOneDown }: Row): boolean {
   const isFromLeader = direction !== (at === "leader" ? "in" : "out");
   const stops = { outage: true, hole: isFromLeader, refused: direction === "both" };
   return isOneDown === true && stops[fault] === true;
-}
-
-/**
- * A throttle drops packets, so TCP's retransmissions decide how often a connection falls silent. A leader may step down once
- * it has had to send an entry again twice to each follower; see docs/reference/network.md.
- */
-function hasReplacedTwice(leader: Member, followers: readonly Member[]): boolean {
-  return followers.every(
-    ({ machine }) =>
-      leader.log.split(`Lost the connection to ${machine.address}:5001: nothing arrives`).length > 2,
-  );
 }
 
 export async function tryBetweenMembers(system: System, row: Row): Promise<string[]> {
@@ -80,8 +69,7 @@ export async function tryBetweenMembers(system: System, row: Row): Promise<strin
     await Promise.all([follower.put("large", "v".repeat(2000)), Bun.sleep(faultMsMin)]);
   if (fault === "hole" && !stopsWrites(row)) expect("large writes resume", await within(30_000, hasPutLarge));
   expect("writes continue", await within(writesMs, hasPut));
-  const isCongested = fault === "throttle" && row.direction !== "in" && hasReplacedTwice(leader, others);
-  const mayGiveWay = !isOneDown && at === "leader" && (isCongested || ["hole", "refused"].includes(fault));
+  const mayGiveWay = !isOneDown && at === "leader" && ["hole", "refused"].includes(fault);
   expect("the leader stays", mayGiveWay || !members.some(({ log }) => givesWay.test(log)));
 
   await heal();
