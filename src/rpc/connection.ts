@@ -95,7 +95,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** Whether a frame has arrived that had taken several reads. */
   #hasReceivedLarge = false;
 
-  #isSilent = false;
+  /** The number of the first ping of the present silence; 0 if the peer answers. */
+  #silencePing = 0;
   /** The number of the last ping that was sent. The first one is 1. */
   #pingNumber = 0;
   /** The sequence number of a received ping that still needs a pong. Undefined if there is none. */
@@ -244,13 +245,13 @@ export class Connection<Context = unknown> implements LinkOwner {
 
   // ---- Pings and pongs, which detect an unresponsive peer ----
 
-  /** Whether the peer seems unresponsive. True from a call of `markSilent` until the peer answers the latest ping. */
+  /** Whether the peer seems unresponsive. True from a call of `markSilent` until it shows again that it receives. */
   get isSilent(): boolean {
-    return this.#isSilent;
+    return this.#silencePing > 0;
   }
 
   markSilent(): void {
-    this.#isSilent = true;
+    this.#silencePing = this.#pingNumber + 1;
     this.ping();
   }
 
@@ -282,13 +283,13 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.#timedPing = undefined;
     }
     this.link.heard();
-    this.delivery.ponged(number);
+    const isDelivering = this.delivery.ponged(number);
     this.requests.ponged(number);
     if (number === 0) this.#isProgress = true;
-    // A peer that is marked as silent counts as alive again only when it answers the latest ping. A pong for an older ping
-    // proves nothing: the peer may have sent it before it went silent.
-    if (!this.#isSilent || number !== this.#pingNumber) return;
-    this.#isSilent = false;
+    // A pong for an older ping may have been sent before the peer went silent. It counts only if it shows that entries
+    // arrive, because the later pings wait behind those, and a replacement would have to send them again.
+    if (!this.isSilent || (number < this.#silencePing && !isDelivering)) return;
+    this.#silencePing = 0;
     this.owner.answersAgain?.(this);
   }
 
@@ -421,9 +422,9 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   drained(): void {
-    // A peer that seems unresponsive (`#isSilent`) must answer a ping to count as alive again. No ping could be sent while
+    // A peer that seems unresponsive must answer a ping to count as alive again. No ping could be sent while
     // the send buffer was full. The buffer has room now, so send one.
-    if (this.#isSilent) this.ping();
+    if (this.isSilent) this.ping();
   }
 
   ended(): void {

@@ -23,14 +23,15 @@ export class Delivery {
     this.#newestPing = nextPing;
   }
 
-  /** A pong with the number 0 is sent unasked, by the receiver of a large frame. */
-  ponged(number: number): void {
-    if (!this.isPending || (number > 0 && number < this.#oldestPing)) return;
+  /** Returns whether the pong shows progress. The receiver of a large frame sends pongs with the number 0 unasked. */
+  ponged(number: number): boolean {
+    if (!this.isPending || (number > 0 && number < this.#oldestPing)) return false;
     this.#hasProgress = true;
-    if (number === 0) return;
+    if (number === 0) return true;
     this.hasSucceeded = true;
     this.#oldestPing = number >= this.#newestPing ? 0 : number + 1;
     if (!this.isPending) this.largestBytes = 0;
+    return true;
   }
 
   /** Returns whether the other side has shown progress since the last call. */

@@ -16,8 +16,11 @@ import { Stopwatch } from "../stopwatch.ts";
 
 /** The leader asks for a pong when a follower has shown no progress for this many ms. */
 const pingAfterMs = 500;
-/** An entry that has been sent again from its first byte this often is not getting through, although parts of it arrive. */
-const restartsMax = 2;
+/**
+ * An entry that has been sent again from its first byte this often is not getting through, although parts of it arrive. A
+ * congested link that works causes two restarts: one at TCP's first pause, and one if another follower takes all bandwidth.
+ */
+const restartsMax = 3;
 
 type Neighbours = UsedParts<"clock" | "config" | "raft" | "peers" | "accepted" | "boots">;
 

@@ -382,3 +382,34 @@ test("a silence ends only with the answer to a ping that was sent during the sil
   clock.run(20);
   expect(near.isSilent).toBe(false);
 });
+
+test("a silence ends although another ping was sent before the answer arrived", () => {
+  const { clock, near, nearSocket, farSocket } = pair(new Prng(seed));
+  farSocket.isSilent = true;
+  near.markSilent();
+  clock.run(20);
+  nearSocket.isSilent = true;
+  near.ping();
+  farSocket.isSilent = false;
+  farSocket.deliverAgain();
+  clock.run(20);
+  expect(near.isSilent).toBe(false);
+});
+
+test.each([
+  ["ends a silence if it confirms entries", true],
+  ["ends no silence if it confirms only a request", false],
+])("the answer to an earlier ping %s", (_, hasEntries) => {
+  const { clock, near, nearSocket, farSocket } = pair(new Prng(seed));
+  farSocket.isSilent = true;
+  post(near, hasEntries ? frameKind.message : frameKind.request, 1, new Uint8Array(600));
+  if (hasEntries) near.trackDelivery();
+  near.ping();
+  clock.run(50);
+  nearSocket.isSilent = true;
+  near.markSilent();
+  farSocket.isSilent = false;
+  farSocket.deliverAgain();
+  clock.run(20);
+  expect(near.isSilent).toBe(!hasEntries);
+});

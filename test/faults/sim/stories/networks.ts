@@ -159,6 +159,44 @@ export const throttledLeader: Story = {
   },
 };
 
+export const leaderBehindLongQueue: Story = {
+  title: "a connection stays while entries arrive on it, although a round trip takes longer than a silence",
+  world: {
+    ...patient,
+    timings: { tickMs: 10, heartbeatMs: 100, electionMinMs: 2000, electionMaxMs: 2500, diskStallMs: 5000 },
+  },
+  script(scene, [n1]) {
+    scene.elect(n1);
+    const assertLeads = pin(scene, n1);
+    scene.wait(1000);
+    scene.begin({ kind: "slow-network", delayMs: 350, forMs: forEver });
+    scene.begin(throttle(n1));
+    const { commit } = scene.stateOf(n1);
+    putOnce(scene, n1, 100_000);
+    scene.until("the entry is committed", () => scene.stateOf(n1).commit > commit, 30_000);
+    assert(scene.count(/n1 info: Lost the connection/) === 0, "n1 replaces no connection");
+    assertLeads();
+  },
+};
+
+export const entryRestartsTwice: Story = {
+  title: "a leader stays if a large entry on a slow link has to start again twice",
+  world: patient,
+  script(scene, [n1]) {
+    scene.elect(n1);
+    const assertLeads = pin(scene, n1);
+    scene.begin({ kind: "throttle", bytes: 1500, everyMs: 100, ...on(n1) });
+    const { commit } = scene.stateOf(n1);
+    putOnce(scene, n1, 100_000);
+    for (const _ of [1, 2]) {
+      scene.wait(2000);
+      scene.begin({ kind: "reset", target: n1.place });
+    }
+    scene.until("the entry is committed", () => scene.stateOf(n1).commit > commit, 20_000);
+    assertLeads();
+  },
+};
+
 export const smallEntriesOnSlowLink: Story = {
   title: "many small entries on a throttled link unseat no leader",
   world: patient,
