@@ -34,7 +34,7 @@ export interface ConnectionOwner<Context> {
   refuseLarge?(connection: Connection<Context>, method: number, requestId: number): boolean;
   /** Called when the output backlog has drained, so that the owner may produce replies again. See `isBacklogged`. */
   hasRoomAgain?(connection: Connection<Context>): void;
-  /** Called when the peer answers a ping after `markSilent` had marked the connection as unresponsive. */
+  /** Called when a pong ends the silence that `markSilent` had begun. */
   answersAgain?(connection: Connection<Context>): void;
   /** Called with the first bytes, which may be those of another protocol. */
   began?(connection: Connection<Context>, bytes: Bytes): void;
