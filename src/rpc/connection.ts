@@ -283,7 +283,8 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.#timedPing = undefined;
     }
     this.link.heard();
-    const isDelivering = this.delivery.ponged(number);
+    const isDelivering = this.delivery.showsProgress(number);
+    this.delivery.ponged(number);
     this.requests.ponged(number);
     if (number === 0) this.#isProgress = true;
     // A pong for an older ping may have been sent before the peer went silent. It counts only if it shows that entries

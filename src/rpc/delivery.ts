@@ -23,15 +23,18 @@ export class Delivery {
     this.#newestPing = nextPing;
   }
 
-  /** Returns whether the pong shows progress. The receiver of a large frame sends pongs with the number 0 unasked. */
-  ponged(number: number): boolean {
-    if (!this.isPending || (number > 0 && number < this.#oldestPing)) return false;
+  /** A pong with the number 0 is sent unasked, by the receiver of a large frame. */
+  showsProgress(pong: number): boolean {
+    return this.isPending && (pong === 0 || pong >= this.#oldestPing);
+  }
+
+  ponged(number: number): void {
+    if (!this.showsProgress(number)) return;
     this.#hasProgress = true;
-    if (number === 0) return true;
+    if (number === 0) return;
     this.hasSucceeded = true;
     this.#oldestPing = number >= this.#newestPing ? 0 : number + 1;
     if (!this.isPending) this.largestBytes = 0;
-    return true;
   }
 
   /** Returns whether the other side has shown progress since the last call. */
