@@ -6,6 +6,7 @@ import { seeds } from "../../support/seed.ts";
 import { until } from "../../support/wait.ts";
 import { chromiumPath } from "./browser.ts";
 import { OpenConsole } from "./open-console.ts";
+import type { TeamTab } from "./team-tab.ts";
 
 // Goal: the editor changes only what the user types, and loses no draft.
 
@@ -40,9 +41,10 @@ async function slowDown(page: Page): Promise<void> {
 }
 
 /** Holds back the next put of the page until the returned function is called. */
-async function holdPut(page: Page): Promise<() => void> {
+async function holdPut(tab: TeamTab): Promise<() => void> {
+  const { page } = tab;
   const { promise, resolve } = Promise.withResolvers<void>();
-  await page.route("**/v1/kv/*", async (route) => {
+  await tab.route("**/v1/kv/*", async (route) => {
     if (route.request().method() === "PUT") await promise;
     await route.continue();
   });
@@ -221,7 +223,7 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
       await site.client.put("second", "");
       await using tab = await site.edit("first", "");
       await tab.page.keyboard.type("1");
-      const release = await holdPut(tab.page);
+      const release = await holdPut(tab);
       await tab.click("Cancel");
       await tab.go("#keys?key=second");
       await tab.see("second", "[aria-label=Key] h2");
@@ -241,7 +243,7 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
   test("what the user types during a slow save stays in the editor", async () => {
     await using tab = await site.edit("slow", "");
     await tab.page.keyboard.type("1");
-    const release = await holdPut(tab.page);
+    const release = await holdPut(tab);
     await tab.page.keyboard.type("2");
     release();
     await tab.see("is not saved yet", "dialog");

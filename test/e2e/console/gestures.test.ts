@@ -89,7 +89,7 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
   test("a preview that is still loading has no button that becomes its confirmation", async () => {
     const revision = await site.client.put("loading/a", "1");
     await using tab = await site.open("#keys?folder=loading/");
-    await tab.page.route("**/v1/undo*", () => {});
+    await tab.route("**/v1/undo*", () => {});
     await tab.click("Changes of the keys that start with loading/");
     await tab.click(`Undo revision ${revision}`);
     await tab.see("Undo revision", "dialog h2");

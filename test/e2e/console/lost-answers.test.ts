@@ -18,7 +18,7 @@ async function spoil(tab: TeamTab, ...faults: Fault[]): Promise<(string | undefi
   await tab.see("healthy", "header");
   const keys: (string | undefined)[] = [];
   await tab.page.unrouteAll();
-  await tab.page.route("**/v1/**", async (route) => {
+  await tab.route("**/v1/**", async (route) => {
     const sent = route.request();
     if (sent.method() === "GET") return route.continue();
     const fault = faults[keys.push(sent.headers()["idempotency-key"]) - 1];

@@ -27,9 +27,7 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
     await tab.see(`${status}/a`, "td");
     await tab.click("Pause");
     await site.client.put(`${status}/b`, "");
-    await tab.page.route("**/v1/watch*", (route) =>
-      route.fulfill({ status, json: { error: { code: status } } }),
-    );
+    await tab.route("**/v1/watch*", (route) => route.fulfill({ status, json: { error: { code: status } } }));
     await tab.click("Continue");
     await tab.see(`status ${status}`, ".note");
     await tab.page.unrouteAll();
@@ -59,7 +57,7 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
   test("a watch whose first connection is refused has no gap, and says where it has begun", async () => {
     await using tab = await site.open("#cluster");
     await tab.see("healthy", "header");
-    await tab.page.route("**/v1/watch*", (route) => route.fulfill({ status: 429 }));
+    await tab.route("**/v1/watch*", (route) => route.fulfill({ status: 429 }));
     await tab.go("#watch?prefix=late/");
     await tab.see("keeps trying", ".note");
     const revision = await site.client.put("late/a", "");
@@ -71,7 +69,7 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
   test("the search continues after an outage", async () => {
     await site.client.put("hay/needle", "");
     await using tab = await site.open("#keys");
-    await tab.page.route("**/v1/kv?*", (route) => route.fulfill({ status: 502 }));
+    await tab.route("**/v1/kv?*", (route) => route.fulfill({ status: 502 }));
     await tab.page.getByRole("searchbox").fill("needle");
     await tab.see("status 502", ".matches");
     await tab.page.unrouteAll();
@@ -82,7 +80,7 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
   test("a proxy's 404 does not mean that a key is missing", async () => {
     await site.client.put("present", "");
     await using tab = await site.open("#cluster");
-    await tab.page.route("**/v1/kv/*", (route) => route.fulfill({ status: 404 }));
+    await tab.route("**/v1/kv/*", (route) => route.fulfill({ status: 404 }));
     await tab.go("#keys?key=present");
     await tab.see("status 404", "[aria-label=Key]");
     expect(await tab.page.textContent("main")).not.toContain("does not exist");
@@ -117,7 +115,7 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
   test("a download that fails after a change of the page says so", async () => {
     await using tab = await site.open("#cluster");
     const { promise: held, resolve } = Promise.withResolvers<Route>();
-    await tab.page.route("**/v1/snapshot", resolve);
+    await tab.route("**/v1/snapshot", resolve);
     await tab.click("Download backup");
     await tab.go("#locks");
     await tab.see("Locks and leases", "h1");

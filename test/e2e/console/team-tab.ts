@@ -74,6 +74,13 @@ export class TeamTab {
     await this.page.waitForSelector("dialog", { state: "detached" });
   }
 
+  /** Like `page.route`, after which Chromium can still let a request pass. So this waits until it intercepts one. */
+  async route(...route: Parameters<Page["route"]>): Promise<void> {
+    await this.page.route("**/intercepted", (probe) => probe.fulfill({ status: 204 }));
+    while ((await this.page.evaluate(`fetch("intercepted").then(({ status }) => status)`)) !== 204);
+    await this.page.route(...route);
+  }
+
   see(text: string | RegExp, within = "main"): Promise<void> {
     return this.page.locator(within).filter({ hasText: text }).first().waitFor();
   }
