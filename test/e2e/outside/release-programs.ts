@@ -9,6 +9,7 @@ const root = join(import.meta.dir, "../../..");
 
 export const released: Readonly<Record<string, { commit: string; level: number }>> = {
   "0.15.0": { commit: "14a069d9f8baed37eee5af5cb25ab4d0abec1682", level: 8 },
+  "0.16.0": { commit: "c7413aa0247330a973bea7127b9183cca3123173", level: 9 },
 };
 
 /** A hash of what a release is built from besides its commit: the dependencies, Bun among them, and this file. */
