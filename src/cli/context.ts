@@ -78,6 +78,8 @@ export interface PromptContext {
   readonly client: Client;
   /** The request timeout of `client`, in ms. Undefined if it uses the default. */
   readonly timeoutMs: number | undefined;
+  /** The setting `backup.keyFile` of the server configuration through which `client` found the cluster. */
+  readonly backupKeyFile?: string | undefined;
 }
 
 /** The public members of the library's client. Without the private ones, a test can pass a client of its own. */
@@ -237,6 +239,8 @@ export interface Settings {
   readonly timeoutMs: number | undefined;
   /** The request timeout of the client that all commands in `repl` share. Unset outside the interactive prompt. */
   readonly clientTimeoutMs?: number;
+  /** Becomes `PromptContext.backupKeyFile`. Unset outside the interactive prompt. */
+  readonly backupKeyFile?: string | undefined;
   readonly tls?: ClientTlsConfig;
   readonly format: "plain" | "json";
   readonly encoding: Encoding;

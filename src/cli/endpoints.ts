@@ -41,6 +41,8 @@ export interface Endpoints {
   readonly url?: ClientUrl;
   /** Present if the command connects with the key of a secure server, in place of `tls`. */
   readonly keyHolder?: KeyHolder;
+  /** The setting `backup.keyFile`, if a server's configuration is used. */
+  readonly backupKeyFile?: string | undefined;
 }
 
 export const defaultSource = "the default";
@@ -122,7 +124,8 @@ async function findEndpoints(
       servers: file?.config.servers ?? defaultServers,
       source: file?.path ?? defaultSource,
     };
-  return { servers, source, ...common, ...(url && { url }), ...(keyHolder && { keyHolder }) };
+  const backupKeyFile = (secure ?? file?.config)?.backupKeyFile;
+  return { servers, source, backupKeyFile, ...common, ...(url && { url }), ...(keyHolder && { keyHolder }) };
 }
 
 export function givenUser({ environment }: Context, settings: Settings): string | undefined {

@@ -9,6 +9,7 @@ import type { KeyHolder } from "./key-holder.ts";
 export interface SecureServer {
   readonly servers: readonly Address[];
   readonly source: string;
+  readonly backupKeyFile: string | undefined;
   /** Reads the keys. If that fails, throws a KvraftError, or returns undefined with `isOptional`. */
   keyHolder(isOptional: boolean): KeyHolder | undefined;
 }
@@ -55,6 +56,7 @@ async function serverOf(config: ServerConfig, source: string): Promise<SecureSer
   return {
     servers: config.servers.map(({ host, port }) => ({ host, port })),
     source,
+    backupKeyFile: config.backup?.keyFile,
     keyHolder(isOptional) {
       try {
         return keyHolderOf(config);

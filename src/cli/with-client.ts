@@ -2,10 +2,22 @@ import { formatAddress } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
 import { loginOptions } from "./auth/login-options.ts";
 import type { Client, Context, Settings } from "./context.ts";
-import { checkTlsForPassword, defaultSource, resolveEndpoints, startAdvice } from "./endpoints.ts";
+import {
+  checkTlsForPassword,
+  defaultSource,
+  type Endpoints,
+  resolveEndpoints,
+  startAdvice,
+} from "./endpoints.ts";
 import { exitStatus, failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
 
 type Run = (client: Client, timeoutMs: number) => Promise<number>;
+
+interface Options {
+  readonly endsSoon?: boolean;
+  /** For a caller that has resolved them already: a configuration in a pipe can be read only once. */
+  readonly endpoints?: Endpoints | undefined;
+}
 
 /** Like `withClient`, for a short command such as `put`. It may shorten the search for a second cluster. */
 export function withBriefClient(context: Context, settings: Settings, run: Run): Promise<number> {
@@ -21,14 +33,12 @@ export async function withClient(
   context: Context,
   settings: Settings,
   run: Run,
-  { endsSoon } = { endsSoon: false },
+  { endsSoon = false, endpoints }: Options = {},
 ): Promise<number> {
   if (context.prompt !== undefined)
     return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
-  const { servers, timeoutMs, clusterId, source, tls, url, keyHolder } = await resolveEndpoints(
-    context,
-    settings,
-  );
+  const { servers, timeoutMs, clusterId, source, tls, url, keyHolder } =
+    endpoints ?? (await resolveEndpoints(context, settings));
   const login = { ...url?.login, ...(await loginOptions(context, settings)) };
   if (login.password !== undefined && url === undefined) await checkTlsForPassword(context, settings);
   const isGuess = source === defaultSource;

@@ -13,7 +13,7 @@ import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
  * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Adds the file's settings
  * to `record.used`. Throws one KvraftError (CONFIG) that lists all problems.
  *
- * A server's configuration file also works, and may omit the setting `me`. Only `servers` is taken from such a file.
+ * A server's configuration file also works, and may omit the setting `me`. Only `servers` and `backup.keyFile` are taken from it.
  */
 export function parseClientConfig(
   text: string,
@@ -29,8 +29,14 @@ export function parseClientConfig(
       "",
       record.homeDir,
     );
-    const { servers } = parseServerConfig(text, fileName, given).config;
-    return { servers: servers.map(addressOf), clusterId: undefined, timeoutMs: defaultTimeoutMs };
+    const { servers, backup } = parseServerConfig(text, fileName, given).config;
+    const backupKeyFile = backup?.keyFile;
+    return {
+      servers: servers.map(addressOf),
+      clusterId: undefined,
+      timeoutMs: defaultTimeoutMs,
+      backupKeyFile,
+    };
   }
   file.allowOnly(["servers", "timeout", "clusterId", "tls"]);
   const { servers } = readServers(file);

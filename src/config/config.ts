@@ -152,6 +152,8 @@ export interface ClientConfig {
   readonly clusterId: string | undefined;
   readonly timeoutMs: number;
   readonly tls?: ClientTlsConfig;
+  /** The setting `backup.keyFile`, if the file is a server's. */
+  readonly backupKeyFile?: string | undefined;
 }
 
 export const defaultTimeoutMs = 5_000;

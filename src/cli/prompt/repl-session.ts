@@ -288,6 +288,7 @@ export class ReplSession {
         isForPeople: this.#isForPeople,
         client: this.#client,
         timeoutMs: this.#settings.clientTimeoutMs ?? this.#settings.timeoutMs,
+        backupKeyFile: this.#settings.backupKeyFile,
       },
       stdin: { ...input, isTerminal: terminal !== undefined },
       stdout: this.#stdout(),

@@ -4,6 +4,7 @@ import { shellWord } from "../../lib/text.ts";
 import { LineError } from "../../protocols/json/transaction-source.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { Call, Client, CommandGroup, Context, Flag, Settings } from "../context.ts";
+import { resolveEndpoints } from "../endpoints.ts";
 import { exitStatus, reportedCodeOf } from "../exit-status.ts";
 import { decoded, decodedContent, readLines } from "../input.ts";
 import { stderrFor } from "../output/messages.ts";
@@ -63,15 +64,19 @@ export const replCommand = defineCommand({
   ],
   run: (context, call, groups): Promise<number> => {
     const settings = settingsOf(call);
-    return withClient(context, settings, (client, timeoutMs) =>
-      runRepl(
-        context,
-        client,
-        { ...settings, clientTimeoutMs: timeoutMs },
-        groups,
-        call.flags.has("keep-going"),
-      ),
-    ).catch(async (error: unknown) => {
+    const open = async (): Promise<number> => {
+      const endpoints = await resolveEndpoints(context, settings);
+      const own = {
+        ...settings,
+        clientTimeoutMs: endpoints.timeoutMs,
+        backupKeyFile: endpoints.backupKeyFile,
+      };
+      const keepsGoing = call.flags.has("keep-going");
+      return withClient(context, settings, (client) => runRepl(context, client, own, groups, keepsGoing), {
+        endpoints,
+      });
+    };
+    return open().catch(async (error: unknown) => {
       const [path] = call.positionals;
       if (path === undefined || !(error instanceof KvraftError) || !(await isScript(context, path, groups)))
         throw error;

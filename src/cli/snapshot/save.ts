@@ -9,10 +9,12 @@ import { runInSlices } from "../../env/in-slices.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { checkFree } from "../../env/storage/storage.ts";
 import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
-import { roundedSize } from "../../lib/text.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { roundedSize, shellWord } from "../../lib/text.ts";
 import type { EntryRange, StoppedNode } from "../../offline/stopped-node.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
-import type { Call, Context } from "../context.ts";
+import type { Call, Client, Context } from "../context.ts";
+import { type Endpoints, resolveEndpoints } from "../endpoints.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem, tellWarning, warnOfCompressedName } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
@@ -43,6 +45,7 @@ export const snapshotSaveCommand = defineCommand({
     { name: "format", value: "NAME", summary: "kvraft (default), or etcd for etcdutl snapshot restore" },
     forceExportFlag,
     ...storageFlags,
+    { name: "unencrypted", summary: "do not encrypt, although a key is configured" },
     { name: "s3-kms-key", value: "KEY", summary: "ask S3 for SSE-KMS (default: $KVRAFT_BACKUP_KMSKEY)" },
   ],
   details: [
@@ -54,9 +57,11 @@ export const snapshotSaveCommand = defineCommand({
     "So does a backup for S3. It is read back after the upload. The credentials come from AWS_ACCESS_KEY_ID and",
     "AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.",
     "",
-    "With --backup-key, the file is encrypted with that file's first key. The plain one needs space in $TMPDIR or /tmp.",
+    "The backup is encrypted with the first key of a key file: that of --backup-key, of KVRAFT_BACKUP_KEYFILE, or of",
+    "backup.keyFile in the server configuration that the command uses. The plain copy needs space in $TMPDIR or /tmp.",
     "",
     "With --format etcd, it is converted as by kvraft snapshot convert, which needs twice its space for a while.",
+    "etcdutl cannot decrypt, so with backup.keyFile it needs --unencrypted or --backup-key.",
     "",
     "With --server, the last writes may be missing, because that server may not have them yet.",
     "",
@@ -86,23 +91,26 @@ export const snapshotSaveCommand = defineCommand({
       );
     warnOfCompressedName(context, path);
     const { server, directory } = sourceOf(call);
+    const isForEtcd = wantsEtcdFormat(call, snapshotSaveCommand);
+    const given = accessOf(context, call, path, snapshotSaveCommand);
+    const kmsKey = kmsKeyOf(context, call, path);
+    if (kmsKey === undefined && hasScheme(path)) refuseEmpty(context, "KVRAFT_BACKUP_KMSKEY");
+    // A stopped server's directory needs no configuration, so a broken one that nobody has named must not block its rescue.
+    const usesConfig =
+      context.prompt === undefined && (directory === undefined || call.settings.configPath !== undefined);
+    const endpoints = usesConfig ? await resolveEndpoints(context, call.settings) : undefined;
+    const configured = (endpoints ?? context.prompt)?.backupKeyFile;
+    const keyFile = await chooseKeyFile(context, call, { given: given.keyFile, configured, isForEtcd });
+    const access = { ...given, keyFile, kmsKey };
     const saveOwn = (file: string) =>
       directory === undefined
-        ? saveRunning(context, call, file, server)
+        ? saveRunning(context, call, file, server, endpoints)
         : saveDirectory(context, file, directory, call.flags.has("uncommitted"));
     const saveIn = async (temporary: string) => ({
       from: `${temporary}/backup`,
       backup: await saveOwn(`${temporary}/backup`),
     });
-    const save = wantsEtcdFormat(call, snapshotSaveCommand)
-      ? (file: string) => writeEtcdFormat(context, call, file, saveIn)
-      : saveOwn;
-    const access = {
-      ...accessOf(context, call, path, snapshotSaveCommand),
-      kmsKey: kmsKeyOf(context, call, path),
-    };
-    if (access.keyFile === undefined) refuseEmpty(context, "KVRAFT_BACKUP_KEYFILE");
-    if (access.kmsKey === undefined && hasScheme(path)) refuseEmpty(context, "KVRAFT_BACKUP_KMSKEY");
+    const save = isForEtcd ? (file: string) => writeEtcdFormat(context, call, file, saveIn) : saveOwn;
     const saveLocal =
       access.keyFile === undefined
         ? save
@@ -115,9 +123,49 @@ export const snapshotSaveCommand = defineCommand({
       return exitStatus.unknown;
     }
     tellSaved(context, call, path, backup);
+    if (keyFile !== given.keyFile && keyFile !== undefined)
+      context.stderr.write(
+        `encrypted with backup.keyFile; to read it, add --backup-key ${shellWord(keyFile)}\n`,
+      );
     return exitStatus.done;
   },
 });
+
+/** Returns the key file to encrypt with. `given` comes from a flag or a variable, `configured` from `backup.keyFile`. */
+async function chooseKeyFile(
+  context: Context,
+  { flags }: Call<"unencrypted" | "backup-key">,
+  {
+    given,
+    configured,
+    isForEtcd,
+  }: { given: string | undefined; configured: string | undefined; isForEtcd: boolean },
+): Promise<string | undefined> {
+  if (flags.has("unencrypted")) {
+    if (!flags.has("backup-key")) return undefined;
+    throw usageError("--unencrypted and --backup-key cannot be used together", snapshotSaveCommand);
+  }
+  if (given !== undefined) return given;
+  refuseEmpty(context, "KVRAFT_BACKUP_KEYFILE");
+  if (configured === undefined) return undefined;
+  const action = "save the backup";
+  if (isForEtcd)
+    throw new KvraftError("USAGE", {
+      action,
+      problem: "the server's configuration has backup.keyFile, but etcdutl cannot read an encrypted snapshot",
+      advice: `add --unencrypted for a plain file, or --backup-key ${shellWord(configured)} for an encrypted one`,
+    });
+  const { readKeyFile } = await import("../../env/storage/backup-keys.ts");
+  await readKeyFile(configured).catch((error: unknown) => {
+    if (!(error instanceof KvraftError)) throw error;
+    throw new KvraftError(
+      error.code,
+      `${error.message}. The server's configuration names that file as backup.keyFile. --backup-key FILE names ` +
+        "another one, and --unencrypted saves a plain backup",
+    );
+  });
+  return configured;
+}
 
 async function upload(
   context: Context,
@@ -191,20 +239,22 @@ async function saveRunning(
   call: Call,
   path: string,
   server: Address | undefined,
+  endpoints: Endpoints | undefined,
 ): Promise<Backup> {
   let backup: Backup | undefined;
   const { saveSnapshot } = await import("../../backup/save.ts");
   const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
   // If the file already exists, fail now, before contacting a server.
   checkNewFile(path);
-  await withClient(context, call.settings, async (client) => {
+  const save = async (client: Client): Promise<number> => {
     const open = () => client.snapshot({ fresh: true, ...(server && { from: server }) });
     backup = await saving(context, (options) => saveSnapshot(path, open, options));
     for (const { code, message } of judgeCluster(await client.status().catch(() => [])).shared)
       if (ruleFor(code).topic === "standby" && code !== "StandbyIncomplete")
         tellWarning(context, `the backup may lack writes of the other site. ${message}`);
     return exitStatus.done;
-  });
+  };
+  await withClient(context, call.settings, save, { endpoints });
   return backup!;
 }
 
