@@ -361,7 +361,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The standby {{ $labels.job }} has stopped following its source."
+          summary: "{{ $labels.job }} has stopped following its source, or cannot check the other site."
           description: "kvraft status names the cause and the way out."
           runbook: "docs/standby.md#after-a-halt"
 

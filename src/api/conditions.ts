@@ -100,6 +100,9 @@ const recoverQuorum =
   'Keep all data directories. If a majority is lost for good, see --force-new-cluster in "kvraft help server"';
 const seedAgain = "stop the standby's servers, move their data directories aside, and start them";
 const promoteOrSeed = `If the standby has the better data, see "kvraft help standby promote". Otherwise ${seedAgain}`;
+/** A primary has nothing to seed or to promote. */
+const fixProbe =
+  "Correct the login and the TLS settings in this cluster's setting standby. Keep the data of both sites";
 const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
 
 // `kvraft status | grep leader` must find only the leader's row, so no message or remedy has that word.
@@ -533,10 +536,15 @@ function judgeStandby({ standby, sourceAlarms = [], reserved = [] }: Observation
   const isFollowing = role === "following";
   const alarm = (wanted: Rule["alarm"], effect: string): string | false =>
     sourceAlarms.some(({ name }) => name === wanted) && `etcd has the alarm ${wanted}, and refuses ${effect}`;
+  const remedy = role === "primary" && trouble?.kind === "halted" ? fixProbe : undefined;
   return {
     SourceFull: alarm("NOSPACE", "the forwarded writes that add data"),
     SourceCorrupt: alarm("CORRUPT", "all forwarded writes"),
-    ...(trouble && { [troubleCodes[trouble.kind] ?? "StandbyHalted"]: trouble.text }),
+    ...(trouble && {
+      [troubleCodes[trouble.kind] ?? "StandbyHalted"]: remedy
+        ? { message: trouble.text, remedy }
+        : trouble.text,
+    }),
     StandbyLagging:
       isFollowing && isStandbyLagging(lagMs) && `The standby is ${lagText(lagMs)} behind its source`,
     // A standby starts with one voter, and is incomplete until its other servers have joined.

@@ -45,7 +45,6 @@ export class DueFence {
       settings,
       found,
       isStarting: true,
-      isFollowed: false,
     });
     const wasDue = replica.dueFence !== undefined;
     replica.setDueFence(

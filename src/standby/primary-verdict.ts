@@ -15,8 +15,6 @@ export interface PrimaryView {
   readonly found: SourceState | SourceError;
   /** See `ClusterStart`. */
   readonly isStarting: boolean;
-  /** Whether a standby has recently asked for this cluster's changes. It counts only if the other site refuses the probe. */
-  readonly isFollowed: boolean;
 }
 
 export interface PrimaryVerdict {
@@ -78,16 +76,15 @@ function fenceFor({ clusterId, record: own }: PrimaryView, found: SourceState): 
 }
 
 function withoutAnswer(view: PrimaryView, failure: SourceError): PrimaryVerdict {
-  const { record, settings, isFollowed } = view;
+  const { record, settings } = view;
   const trouble = troubleWithoutAnswer(record, failure);
   if (failure.trouble.kind === "unreachable")
     return { fields: { trouble }, warning: trouble ? undefined : idleWarning(view, undefined) };
   if (trouble?.kind === "halted") return { fields: { trouble } };
-  const cause = `This cluster cannot check ${settings.of}, so it does not fence itself after a failover. ${failure.message}`;
-  // While a standby follows, the fault only matters later, and must not fail the health of a working pair.
-  if (trouble !== undefined || isFollowed) return { fields: { trouble }, warning: cause };
-  const text = `No standby follows this cluster, and the other site may take writes too. ${cause}`;
-  return { fields: { trouble: { kind: "halted", text } } };
+  const text = `This cluster cannot check ${settings.of}, so it does not fence itself after a failover. ${failure.message}`;
+  return trouble === undefined
+    ? { fields: { trouble: { kind: "halted", text } } }
+    : { fields: { trouble }, warning: text };
 }
 
 function splitBrainWith(

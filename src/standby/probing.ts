@@ -1,9 +1,7 @@
-import { thresholds } from "../api/conditions.ts";
 import { isSelfFenced } from "../kv/standby/role-record.ts";
 import type { ClusterStart } from "./cluster-start.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
 import { isSameTrouble, LeaderTask } from "./leader-task.ts";
-import { askMembers } from "./members.ts";
 import { isFailover, judgePrimary, type PrimaryVerdict } from "./primary-verdict.ts";
 import type { Reachability } from "./reachability.ts";
 import {
@@ -13,7 +11,6 @@ import {
   type StandbySource,
   stateOrFailureOf,
 } from "./source.ts";
-import type { SourceSide } from "./source-side.ts";
 import { describeSide, summarize } from "./split-brain.ts";
 
 const probeEveryMs = 2_000;
@@ -22,33 +19,21 @@ const probeEveryMs = 2_000;
  * soon know whether it was replaced.
  */
 const urgentProbeEveryMs = 250;
-const memberMsMax = 1_000;
 
 /** The leader task of a cluster that has `standby.of` but follows nobody. The task watches the other cluster's role. */
 export class Probing extends LeaderTask {
   #warning: string | undefined;
   /** Lines that compare the two sides of a split brain. They change with each write, so they are not committed. */
   #sides: readonly string[] = [];
-  /** When a member last said that a standby follows. A new leader believes the role record until it has asked. */
-  #followedAtMs: number;
   readonly #source: StandbySource;
   readonly #address: string;
   readonly #start: ClusterStart;
-  readonly #sourceSide: SourceSide;
 
-  constructor(
-    host: StandbyHost,
-    reachability: Reachability,
-    source: StandbySource,
-    start: ClusterStart,
-    sourceSide: SourceSide,
-  ) {
+  constructor(host: StandbyHost, reachability: Reachability, source: StandbySource, start: ClusterStart) {
     super(host, reachability);
     this.#source = source;
     this.#address = host.config.standby!.of;
     this.#start = start;
-    this.#sourceSide = sourceSide;
-    this.#followedAtMs = this.record.trouble === undefined ? host.env.clock.monotonicMs() : -Infinity;
   }
 
   override get warnings(): readonly string[] {
@@ -82,11 +67,10 @@ export class Probing extends LeaderTask {
     const found = await stateOrFailureOf(this.#source);
     const isAnswered = !(found instanceof SourceError);
     const isRefused = !isAnswered && found.trouble.kind !== "unreachable";
-    if (!isRefused) this.#followedAtMs = this.scope.clock.monotonicMs();
-    const isFollowed = isRefused && (await this.#isFollowed());
     if (this.scope.isClosed || replica.dueFence !== undefined) return urgentProbeEveryMs;
     const { fields, warning } = judgePrimary({
-      ...{ record, found, isFollowed },
+      record,
+      found,
       clusterId: replica.identity.clusterId,
       settings: config.standby!,
       isStarting: this.#start.isStarting,
@@ -124,15 +108,6 @@ export class Probing extends LeaderTask {
         isSameTrouble(trouble, now.trouble);
       return isSame || now.version !== version ? undefined : fields;
     });
-  }
-
-  /** Any member may serve the feed, and the standby needs some seconds to move on when that member stops. */
-  async #isFollowed(): Promise<boolean> {
-    const answers = await Promise.all(askMembers(this.host.replica, "start", memberMsMax));
-    const mayServe = answers.some(({ answer }) => answer !== "silent" && answer.isFollowed);
-    const nowMs = this.scope.clock.monotonicMs();
-    if (mayServe || this.#sourceSide.isFollowed) this.#followedAtMs = nowMs;
-    return nowMs - this.#followedAtMs < thresholds.standbyLagMs;
   }
 
   async #explainOwnFence(): Promise<void> {

@@ -10,7 +10,6 @@ import { lostFeed, ServedFeed } from "./served-feed.ts";
 /** The most feeds that a member serves, because each feed may hold back history. A new feed evicts the longest idle feed. */
 const feedsMax = 8;
 const feedIdleMsMax = 30_000;
-const followedMsMax = 3_000;
 /** A standby that has fallen silent is shown for a day. */
 const seenMsMax = 24 * 3_600_000;
 
@@ -38,11 +37,6 @@ export class SourceSide {
       const silentMs = Math.floor(nowMs - atMs);
       return { clusterId, address, lagMs: lagMs + silentMs, silentMs };
     });
-  }
-
-  /** Whether a standby is asking this member for changes. A halted standby asks only every few seconds, or never. */
-  get isFollowed(): boolean {
-    return this.standbys.some(({ silentMs }) => silentMs < followedMsMax);
   }
 
   get bridgeMs(): number | undefined {

@@ -191,7 +191,7 @@ export class Standby {
       case "probe":
         return this.#reachability.probe();
       case "start":
-        return { isStarting: this.#start.isStarting, isFollowed: this.#sourceSide.isFollowed };
+        return { isStarting: this.#start.isStarting };
     }
     if (!this.#host.replica.driver.isReady) throw notLeading();
     switch (request.type) {
@@ -326,7 +326,7 @@ export class Standby {
     const hasReplacedEtcd =
       source === undefined ? record.other?.kind === "etcd" : source.oldEtcd !== undefined && record.epoch > 0;
     if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(host, reachability, source);
-    if (source !== undefined) return new Probing(host, reachability, source, this.#start, this.#sourceSide);
+    if (source !== undefined) return new Probing(host, reachability, source, this.#start);
     if (record.role === "fenced") return new LeaderTransfer(host, reachability);
     const hasProbeError = record.other === undefined && record.trouble?.kind === "halted";
     return hasProbeError ? new ProbeErrorRemoval(host, reachability) : undefined;

@@ -94,8 +94,8 @@ export interface StandbyAnswers {
   readonly page: RecordPage;
   readonly summary: SideSummary;
   readonly probe: SourceProbe;
-  /** See `ClusterStart` and `SourceSide.isFollowed`. */
-  readonly start: { readonly isStarting: boolean; readonly isFollowed: boolean };
+  /** See `ClusterStart`. */
+  readonly start: { readonly isStarting: boolean };
 }
 
 export type StandbyAnswer = StandbyAnswers[StandbyRequest["type"]];

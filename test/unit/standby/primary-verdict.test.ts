@@ -20,7 +20,7 @@ const [silence, refusal] = [new SourceError("unreachable", "Silent"), new Source
 const splitBrain = { kind: "two primaries", text: "Split brain" };
 
 function verdictOf(record, found, more = {}) {
-  const view = { clusterId: ownId, settings: { of: "west" }, isStarting: false, isFollowed: false, ...more };
+  const view = { clusterId: ownId, settings: { of: "west" }, isStarting: false, ...more };
   return judgePrimary({ ...view, record: { ...plainPrimary, ...record }, found });
 }
 
@@ -123,14 +123,11 @@ test("silence ends no split brain, and is expected of an old primary", () => {
   expect(verdictOf(promoted, silence)).toEqual({ fields: {} });
 });
 
-test("a refused probe is a warning while a standby follows, and otherwise an error", () => {
+test("a refused probe is an error, which does not replace a split brain", () => {
   const cause = "This cluster cannot check west, so it does not fence itself after a failover. Refused";
   const errorOf = (text) => ({ fields: { trouble: { kind: "halted", text: expect.stringMatching(text) } } });
-  expect(verdictOf({}, refusal, { isFollowed: true })).toEqual({ fields: {}, warning: cause });
-  expect(verdictOf({}, refusal)).toEqual(errorOf(`^No standby follows this cluster.*${cause}$`));
-  expect(verdictOf(promoted, refusal, { isFollowed: true })).toEqual(
-    errorOf("^The old primary may.*Refused$"),
-  );
+  expect(verdictOf({}, refusal)).toEqual(errorOf(`^${cause}$`));
+  expect(verdictOf(promoted, refusal)).toEqual(errorOf("^The old primary may.*Refused$"));
   expect(verdictOf({ trouble: splitBrain }, refusal)).toEqual({
     fields: { trouble: splitBrain },
     warning: cause,

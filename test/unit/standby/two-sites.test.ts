@@ -60,6 +60,7 @@ function* faultsAtRest(pair: Pair): Generator<string> {
     if (primaries.length === 2 && !pair.isCut && isHealthy) yield "one of two primaries is healthy";
     if (!isSilent && /remove/i.test(told)) yield "an advice removes the setting";
     if (found === refusal && !told.includes(refusal.message)) yield "a refused login is not named";
+    if (found === refusal && isHealthy) yield "a primary whose login is refused is healthy";
     if (found !== refusal && isDetachedPrimary(record) && !told.includes("detach"))
       yield "a detach is not named";
     if (!(found instanceof SourceError) && found.other?.clusterId === pair.sites[side].clusterId)

@@ -75,9 +75,8 @@ function sourceOf(pair: Pair, side: Side): SourceState | undefined {
 }
 
 export function verdictAt(pair: Pair, side: Side): PrimaryVerdict {
-  const isFollowed = sourceOf(pair, otherOf(side)) !== undefined;
   const settings = { of: addressOf(otherOf(side)) };
-  return judgePrimary({ ...pair.sites[side], settings, found: foundBy(pair, side), isFollowed });
+  return judgePrimary({ ...pair.sites[side], settings, found: foundBy(pair, side) });
 }
 
 function chosen(pair: Pair, side: Side, purpose: ForcePurpose | undefined): Pair {

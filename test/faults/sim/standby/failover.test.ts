@@ -1,5 +1,7 @@
 // Goal: a primary that has kept serving yields to a failover, and never to a drill.
 import { expect, test } from "bun:test";
+import { checksOf, judge } from "../../../../src/api/conditions.ts";
+import { login } from "./site.ts";
 import { expected } from "./sites.ts";
 import { withSites } from "./with-sites.ts";
 
@@ -65,4 +67,31 @@ test("a drill is refused while a switchover may have fenced the source", () =>
     await world.promote(b);
     expect((await force(b, "drill")).message).toContain("--abort");
     expect(b.record.role).toBe("following");
+  }));
+
+test("a primary whose login its standby refuses has an error until the login works, and stays ready", () =>
+  withRunningPair(1, async ({ world, a, client, caughtUp }) => {
+    await client.users.add(login.user, login.password);
+    await client.users.grant(login.user, "admin");
+    await client.auth.enable();
+    const { settings } = a;
+    const restartWith = async (user) => {
+      a.settings = { ...settings, standby: { ...settings.standby, user } };
+      a.crash();
+      a.start();
+      await world.sleep(8000);
+      await caughtUp();
+      const conditions = judge({ knowsLeader: true, standby: a.record });
+      expect(checksOf("primary", conditions, "primary").filter(({ isOk }) => !isOk)).toEqual([]);
+      return conditions;
+    };
+    expect(await restartWith(undefined)).toEqual([
+      {
+        code: "StandbyHalted",
+        severity: "error",
+        message: expect.stringMatching(/does not fence itself.*refuses the login/),
+        remedy: expect.not.stringContaining("aside"),
+      },
+    ]);
+    expect(await restartWith(login.user)).toEqual([]);
   }));

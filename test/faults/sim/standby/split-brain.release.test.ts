@@ -280,7 +280,7 @@ test("neither a short loss of the quorum nor a member that was cut off for long 
     await world.until("it knows", () => a.record.trouble?.kind === "two primaries");
   }));
 
-test("a primary whose login is refused says so, and fails its health once no member has a standby", () =>
+test("a primary whose login is refused keeps that error through elections, and fences itself once the login works", () =>
   withPair(3, async ({ world, a, b, client, caughtUp, force, restart }) => {
     await client.users.add(login.user, login.password);
     await client.users.grant(login.user, "admin");
@@ -295,9 +295,7 @@ test("a primary whose login is refused says so, and fails its health once no mem
       machine.start();
       await world.sleep(13_000);
     }
-    expect(warningsOf(a)).toEqual([
-      expect.stringMatching(/cannot check .* refuses the login.*standby\.user/),
-    ]);
+    expect(a.record.trouble.text).toMatch(/cannot check .* refuses the login.*standby\.user/);
     expect(a.record.version).toBe(version);
     a.crash();
     await force(b);
