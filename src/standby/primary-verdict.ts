@@ -1,8 +1,13 @@
 /** Decides what a primary does about the cluster at `standby.of`: fence itself, report it, or nothing. */
 
 import type { StandbySettings } from "../config/config.ts";
-import { detachmentId, selfFenceId } from "../kv/standby/promotion-note.ts";
-import { hasFailoverMark, isDetachedPrimary, type RoleRecord } from "../kv/standby/role-record.ts";
+import { detachmentId, isSplitBrainId, selfFenceId, splitBrainId } from "../kv/standby/promotion-note.ts";
+import {
+  hasFailoverMark,
+  isDetachedPrimary,
+  type RoleRecord,
+  reportsSplitBrain,
+} from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { SourceError, type SourceState } from "./source.ts";
 import { replacedClusterId, wasForced } from "./split-brain.ts";
@@ -28,7 +33,9 @@ export function judgePrimary(view: PrimaryView): PrimaryVerdict {
   const { clusterId, record, settings, found, isStarting } = view;
   if (found instanceof SourceError) return withoutAnswer(view, found);
   if (found.role === "following" && found.other!.clusterId === clusterId) {
-    const withdrawn = record.withdrawn.filter((id) => id !== detachmentId(record.epoch));
+    const withdrawn = record.withdrawn.filter(
+      (id) => id !== detachmentId(record.epoch) && !isSplitBrainId(id),
+    );
     const other = record.other?.kind === "etcd" ? record.other : undefined;
     return { fields: { other, withdrawn, trouble: undefined } };
   }
@@ -38,7 +45,9 @@ export function judgePrimary(view: PrimaryView): PrimaryVerdict {
     return { fields: { role: "fenced", other, attempt, trouble: undefined } };
   }
   const trouble = splitBrainWith(view, found);
-  return { fields: { trouble }, warning: trouble ? undefined : idleWarning(view, found) };
+  if (trouble === undefined) return { fields: { trouble }, warning: idleWarning(view, found) };
+  const withdrawn = [...record.withdrawn.filter((id) => !isSplitBrainId(id)), splitBrainId(found.clusterId)];
+  return { fields: { trouble, withdrawn } };
 }
 
 /** Whether the other site has the mark of a failover, to which a primary yields even if it has kept serving. */
@@ -69,7 +78,7 @@ function fenceFor({ clusterId, record: own }: PrimaryView, found: SourceState): 
   if (other?.role !== "primary" || other.attempt !== undefined || other.other?.clusterId !== clusterId)
     return undefined;
   const fence = selfFenceId(found.clusterId, other.epoch);
-  if (isDetachedPrimary(own) || own.trouble?.kind === "two primaries" || own.withdrawn.includes(fence))
+  if (isDetachedPrimary(own) || reportsSplitBrain(own, found.clusterId) || own.withdrawn.includes(fence))
     return undefined;
   const wasForcedToo = replacedClusterId(own) === found.clusterId && wasForced(own);
   return !wasForcedToo || other.withdrawn.includes(selfFenceId(clusterId, own.epoch)) ? fence : undefined;

@@ -1,4 +1,4 @@
-import { isSelfFenced } from "../kv/standby/role-record.ts";
+import { isSelfFenced, reportsSplitBrain } from "../kv/standby/role-record.ts";
 import type { ClusterStart } from "./cluster-start.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
 import { isSameTrouble, LeaderTask } from "./leader-task.ts";
@@ -82,7 +82,8 @@ export class Probing extends LeaderTask {
       return urgentProbeEveryMs;
     }
     // A recorded split brain rules out a fence. A leader that cannot commit has allowed this failover, and may yet yield.
-    const isNewSplit = fields.trouble?.kind === "two primaries" && record.trouble?.kind !== "two primaries";
+    const isNewSplit =
+      isAnswered && fields.trouble?.kind === "two primaries" && !reportsSplitBrain(record, found.clusterId);
     if (isNewSplit && replica.time.isStalled) {
       this.#warning = fields.trouble!.text;
       return urgentProbeEveryMs;
@@ -104,7 +105,7 @@ export class Probing extends LeaderTask {
       const isSame =
         role === now.role &&
         other === now.other &&
-        withdrawn.length === now.withdrawn.length &&
+        withdrawn.join() === now.withdrawn.join() &&
         isSameTrouble(trouble, now.trouble);
       return isSame || now.version !== version ? undefined : fields;
     });

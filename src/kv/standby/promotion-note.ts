@@ -66,6 +66,17 @@ export function failoverId(epoch: number): string {
   return `fa110fe4${digest(`${epoch}`)}`;
 }
 
+const splitBrainPrefix = "5b117b4a";
+
+/** The id by which a primary's withdrawn ids record that its report of a split brain is about the cluster `clusterId`. */
+export function splitBrainId(clusterId: string): string {
+  return splitBrainPrefix + digest(clusterId);
+}
+
+export function isSplitBrainId(id: string): boolean {
+  return id.startsWith(splitBrainPrefix);
+}
+
 function checksumOf(fields: readonly string[], isForced: boolean, epoch: number): string {
   return digest(`${isForced} ${epoch} ${fields}`) + digest(`${fields} ${epoch} ${isForced}`);
 }

@@ -22,8 +22,10 @@ import {
   encodeNote,
   failoverId,
   isSelfFenceId,
+  isSplitBrainId,
   noteIds,
   type PromotionNote,
+  splitBrainId,
 } from "./promotion-note.ts";
 
 export interface RoleRecord {
@@ -65,6 +67,12 @@ export function isDetachedPrimary({ withdrawn, epoch }: RoleRecord): boolean {
 /** Whether this primary was promoted by a failover. A forced promotion without this mark may have been a drill. */
 export function hasFailoverMark({ withdrawn, epoch }: RoleRecord): boolean {
   return withdrawn.includes(failoverId(epoch));
+}
+
+/** Whether the record reports a split brain with `clusterId`. A report by 0.16.0 names no cluster, and counts for any. */
+export function reportsSplitBrain({ trouble, withdrawn }: RoleRecord, clusterId: string): boolean {
+  const named = withdrawn.find(isSplitBrainId);
+  return trouble?.kind === "two primaries" && (named === undefined || named === splitBrainId(clusterId));
 }
 
 export function encodeRoleRecord(writer: ByteWriter, record: RoleRecord): void {

@@ -1,6 +1,6 @@
 // Goal: a primary says why it does not fence itself, and gives the remedy for that cause. two-sites.test.ts has the stories.
 import { expect, test } from "bun:test";
-import { detachmentId, selfFenceId } from "../../../src/kv/standby/promotion-note.ts";
+import { detachmentId, selfFenceId, splitBrainId } from "../../../src/kv/standby/promotion-note.ts";
 import { plainPrimary } from "../../../src/kv/standby/role-record.ts";
 import { judgePrimary } from "../../../src/standby/primary-verdict.ts";
 import { SourceError } from "../../../src/standby/source.ts";
@@ -49,6 +49,17 @@ test("a primary does not yield after a detach at either site, or to a split brai
   expect(fenceOf({ trouble: refusal.trouble }, cluster(forced))).toBeDefined();
 });
 
+test("a report rules out only the fence for its own cluster, and ends when a standby follows", () => {
+  const reportOf = (clusterId, own = {}) =>
+    verdictOf(own, cluster({ ...forced, other: undefined }, clusterId)).fields;
+  expect(fenceOf(reportOf(otherId), cluster(forced))).toBeUndefined();
+  expect(fenceOf(reportOf(thirdId), cluster(forced))).toBeDefined();
+  expect(reportOf(otherId, reportOf(thirdId))).toEqual(reportOf(otherId));
+  expect(verdictOf(reportOf(thirdId), cluster({ role: "following", other: named(ownId) }))).toEqual({
+    fields: { withdrawn: [] },
+  });
+});
+
 test("of two forced primaries, only the one that was overruled yields", () => {
   expect(fenceOf(promoted, cluster(forced))).toBeUndefined();
   expect(fenceOf(promoted, cluster({ ...forced, withdrawn: [selfFenceId(ownId, 1)] }))).toBeDefined();
@@ -92,7 +103,10 @@ test.each([
   ],
 ])("a split brain names its history and its cause (%#)", (record, found, text) => {
   expect(verdictOf(record, found)).toEqual({
-    fields: { trouble: { kind: "two primaries", text: expect.stringMatching(text) } },
+    fields: {
+      trouble: { kind: "two primaries", text: expect.stringMatching(text) },
+      withdrawn: [...(record.withdrawn ?? []), splitBrainId(otherId)],
+    },
   });
 });
 

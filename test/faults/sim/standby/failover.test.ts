@@ -1,6 +1,7 @@
 // Goal: a primary that has kept serving yields to a failover, and never to a drill.
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { checksOf, judge } from "../../../../src/api/conditions.ts";
+import { SourceError } from "../../../../src/standby/source.ts";
 import { login } from "./site.ts";
 import { expected } from "./sites.ts";
 import { withSites } from "./with-sites.ts";
@@ -67,6 +68,26 @@ test("a drill is refused while a switchover may have fenced the source", () =>
     await world.promote(b);
     expect((await force(b, "drill")).message).toContain("--abort");
     expect(b.record.role).toBe("following");
+  }));
+
+test("the report of a drill whose cluster is gone does not keep the primary from yielding to its next standby", () =>
+  withRunningPair(1, async ({ world, a, b, caughtUp, cut, force }) => {
+    cut("drop");
+    await force(b, "drill");
+    world.net.healAll();
+    await world.until("it knows", () => a.record.trouble?.kind === "two primaries");
+    // The primary must not see the new standby follow, because that ends the report.
+    const { source } = a.leader.member.standby;
+    const silence = spyOn(source, "describe").mockRejectedValue(new SourceError("unreachable", "Silent"));
+    b.wipe();
+    b.start();
+    await caughtUp();
+    cut("drop");
+    await force(b, "failover");
+    expect(a.record.trouble.kind).toBe("two primaries");
+    silence.mockRestore();
+    world.net.healAll();
+    await world.until("it is fenced", () => a.record.role === "fenced", 20_000);
   }));
 
 test("a primary whose login its standby refuses has an error until the login works, and stays ready", () =>
