@@ -13,6 +13,9 @@ import { KvraftError } from "../lib/error.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { StandbyHost } from "./host.ts";
 
+export const feedIdleMsMax = 30_000;
+/** A standby that has fallen silent is shown for a day. */
+export const seenMsMax = 24 * 3_600_000;
 /** A batch ends at the next revision after so many bytes at most, and within a revision after twice as many. */
 const batchBytesMax = 1024 * 1024;
 /** If no new entry arrives, a request is answered after this time. The empty answer tells the standby that it is current. */
@@ -50,7 +53,14 @@ export class ServedFeed {
   #reading: Reading | undefined;
   #read = { index: 0, atMs: Number.NEGATIVE_INFINITY };
 
-  constructor(host: StandbyHost, start: FeedStart | undefined, bridgeMs: () => number | undefined) {
+  /** `held` is a feed that was opened for this standby in advance. */
+  constructor(
+    host: StandbyHost,
+    start: FeedStart | undefined,
+    bridgeMs: () => number | undefined,
+    held: ChangeFeed | undefined,
+  ) {
+    this.#feed = held;
     this.scope = new Scope(host.scope);
     this.scope.onClose(() => this.#feed?.close());
     this.#wakeup = new Wakeup(this.scope);
@@ -89,18 +99,18 @@ export class ServedFeed {
     await this.#host.catchUp();
     while (machine.isWriting && !this.scope.isClosed) await this.scope.sleep(5);
     this.#checkOpen();
-    this.#feed ??= this.#open();
+    if (this.#read.index === 0) this.#open();
     const { role: record, compactRevision } = machine;
     this.#read = { index: driver.applied.index, atMs };
     this.#reading = {
       ...driver.applied,
-      steps: this.#feed.read("first"),
+      steps: this.#feed!.read("first"),
       moment: { record, compactRevision, bridgeMs: this.#bridgeMs() ?? 0 },
     };
     return atMs;
   }
 
-  #open(): ChangeFeed {
+  #open(): void {
     const { machine, driver } = this.#host.replica;
     const { revision = machine.revision, position } = this.#start ?? {};
     const { index, term } = driver.applied;
@@ -110,9 +120,8 @@ export class ServedFeed {
         `the cluster was reverted: its log ends at entry ${index} of term ${term}, and had reached entry ` +
           `${position.index} of term ${position.term}`,
       );
-    const feed = machine.openFeed(() => {});
-    feed.position = { revision, ...(position?.digest ? { stamp: position.digest } : {}) };
-    return feed;
+    this.#feed ??= machine.openFeed(() => {});
+    this.#feed.position = { revision, ...(position?.digest ? { stamp: position.digest } : {}) };
   }
 
   async #fill(reading: Reading): Promise<Omit<SentBatch, "heldMs">> {

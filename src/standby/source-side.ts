@@ -5,13 +5,11 @@ import type { SeenStandby } from "../api/status.ts";
 import { printable } from "../rpc/printable.ts";
 import { HistoryReach } from "./history-reach.ts";
 import { changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
-import { lostFeed, ServedFeed } from "./served-feed.ts";
+import { OldPrimary } from "./old-primary.ts";
+import { feedIdleMsMax, lostFeed, ServedFeed, seenMsMax } from "./served-feed.ts";
 
 /** The most feeds that a member serves, because each feed may hold back history. A new feed evicts the longest idle feed. */
 const feedsMax = 8;
-const feedIdleMsMax = 30_000;
-/** A standby that has fallen silent is shown for a day. */
-const seenMsMax = 24 * 3_600_000;
 
 interface Seen extends Omit<SeenStandby, "silentMs"> {
   readonly atMs: number;
@@ -19,6 +17,7 @@ interface Seen extends Omit<SeenStandby, "silentMs"> {
 
 /** The work that a member does for the standbys of its cluster. Any member may answer, after a read index. */
 export class SourceSide {
+  readonly oldPrimary: OldPrimary;
   readonly #host: StandbyHost;
   readonly #reach: HistoryReach;
   /** The open feeds by their tokens. */
@@ -27,16 +26,19 @@ export class SourceSide {
   readonly #seen = new Map<string, Seen>();
 
   constructor(host: StandbyHost) {
+    this.oldPrimary = new OldPrimary(host);
     this.#host = host;
     this.#reach = new HistoryReach(host.replica.machine);
   }
 
   get standbys(): SeenStandby[] {
     const nowMs = this.#host.env.clock.monotonicMs();
-    return Array.from(this.#seen.values(), ({ clusterId, address, lagMs, atMs }) => {
+    const seen = Array.from(this.#seen.values(), ({ clusterId, address, lagMs, atMs }) => {
       const silentMs = Math.floor(nowMs - atMs);
       return { clusterId, address, lagMs: lagMs + silentMs, silentMs };
     });
+    const isUnseen = ({ clusterId }: SeenStandby) => seen.every((each) => each.clusterId !== clusterId);
+    return [...seen, ...this.oldPrimary.standbys.filter(isUnseen)];
   }
 
   get bridgeMs(): number | undefined {
@@ -135,11 +137,16 @@ export class SourceSide {
     return Math.max(0, this.#host.replica.time.wallMs);
   }
 
-  #open({ token, start }: FeedRequest): ServedFeed {
+  #open({ token, start, standby }: FeedRequest): ServedFeed {
     this.#close(token);
     if (this.#feeds.size === feedsMax)
       this.#close([...this.#feeds].sort(([, a], [, b]) => a.askedAtMs - b.askedAtMs)[0]![0]);
-    const feed = new ServedFeed(this.#host, start, () => this.bridgeMs);
+    const feed = new ServedFeed(
+      this.#host,
+      start,
+      () => this.bridgeMs,
+      this.oldPrimary.arrives(standby.clusterId),
+    );
     this.#feeds.set(token, feed);
     return feed;
   }

@@ -292,6 +292,7 @@ export class Standby {
       this.#spooled = undefined;
       this.#leaderTask?.start();
     }
+    this.#sourceSide.oldPrimary.review();
     if (record === this.#seen) return;
     this.#logChange(this.#seen, record);
     // Lifting a fence clears `other`, and a forced promotion keeps `other`.
