@@ -13,7 +13,7 @@ import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
  * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Adds the file's settings
  * to `record.used`. Throws one KvraftError (CONFIG) that lists all problems.
  *
- * A server's configuration file also works, and may omit the setting `me`. Only `servers` and `backup.keyFile` are taken from it.
+ * A server's configuration file also works, even without `me`. Only `servers` and `backup.keyFile` are taken from it.
  */
 export function parseClientConfig(
   text: string,

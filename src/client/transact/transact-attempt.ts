@@ -1,5 +1,4 @@
 import { newPromise } from "../../env/new-promise.ts";
-import { asReported } from "../../env/reported-error.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { PutLifetime } from "../arguments/given-lifetime.ts";
 import type { ClientCore } from "../client-core.ts";
@@ -83,11 +82,8 @@ export class TransactAttempt {
       (error: unknown) => {
         this.#reads.delete(read);
         promise.catch(() => {});
-        if (!(error instanceof KVError && endingCodes.includes(error.code))) return reject(error);
-        this.#fail(error);
-        // The function's helpers may have nobody who awaits them any more. They get a copy, so that the rejection of
-        // `transact` itself is still reported if it is unhandled.
-        reject(asReported(Object.assign(new KVError(error.outcome, error.code, error.message), error)));
+        if (error instanceof KVError && endingCodes.includes(error.code)) this.#fail(error);
+        reject(error);
       },
     );
     return promise;
