@@ -3,6 +3,8 @@
 export interface DerValue {
   readonly tag: number;
   readonly content: Buffer;
+  /** The tag, the length and the content. */
+  readonly encoded: Buffer;
 }
 
 export function signedFieldsOf(der: Buffer): DerValue[] {
@@ -16,7 +18,7 @@ export function valuesIn(der: Buffer): DerValue[] {
     const lengthBytes = first < 0x80 ? 0 : first - 0x80;
     const start = at + 2 + lengthBytes;
     const end = start + (lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes));
-    values.push({ tag: der[at]!, content: der.subarray(start, end) });
+    values.push({ tag: der[at]!, content: der.subarray(start, end), encoded: der.subarray(at, end) });
     at = end;
   }
   return values;

@@ -64,7 +64,11 @@ export class ParsedCertificate implements Certificate {
   }
 
   isIssuedBy({ x509 }: ParsedCertificate): boolean {
-    return Boolean(this.x509.checkIssued(x509)) && this.x509.verify(x509.publicKey);
+    try {
+      return Boolean(this.x509.checkIssued(x509)) && this.x509.verify(x509.publicKey);
+    } catch {
+      return false; // Deno throws for a key of P-521.
+    }
   }
 
   /** Whether the certificate is the end of its chain, because it names itself as its issuer. */

@@ -1,12 +1,12 @@
 import type { DetailedPeerCertificate, PeerCertificate } from "node:tls";
-import { nodeCrypto, nodeTls } from "../node-modules.ts";
+import { nodeCrypto } from "../node-modules.ts";
 import { ParsedCertificate } from "./parsed-certificate.ts";
 import { isRevoked, type RevocationList } from "./revocation-list.ts";
 import type { TlsContext } from "./tls.ts";
 import { certificateProblemOf } from "./tls-problems.ts";
 
 /** The most certificates of a peer that are examined. Finding the issuers checks signatures, so it must be bounded. */
-const presentedMax = 10;
+export const presentedMax = 10;
 
 /**
  * With `crlCheck: entries`, looks the verified certificate of a socket and its CAs up in the revocation lists. The result
@@ -33,39 +33,10 @@ export function revocationProblemOf(
     : undefined;
 }
 
-/**
- * Checks a server's certificate after the runtime has verified its chain. Returns an error with the code that Node.js would
- * give it. Node.js's own check of the host accepts a common name.
- */
-export function identityErrorOf(peer: PeerCertificate, host: string, context: TlsContext): Error | undefined {
-  const presented = presentedFrom(peer as DetailedPeerCertificate);
-  const code =
-    ("Deno" in globalThis ? chainFaultOf(presented, context) : undefined) ??
-    (presented[0]?.covers(host) ? undefined : "ERR_TLS_CERT_ALTNAME_INVALID");
-  return code === undefined ? undefined : Object.assign(new Error(code), { code });
-}
-
-/** If a server presents any certificate of X.509 version 1, Deno only compares the names of the issuers. */
-function chainFaultOf(presented: readonly ParsedCertificate[], context: TlsContext): string | undefined {
-  const authorities =
-    context.authorities.length > 0
-      ? (context.authorities as readonly ParsedCertificate[])
-      : defaultAuthorities();
-  const issuers = presented.slice(1).filter(({ x509 }) => x509.ca);
-  const chain = presented.slice(0, 1).flatMap((leaf) => [leaf, ...leaf.issuersAmong(issuers)]);
-  const end = chain.findIndex((link) => isVouchedFor(link, authorities));
-  if (end < 0) return "UNABLE_TO_GET_ISSUER_CERT_LOCALLY";
-  const [links, nowMs] = [chain.slice(0, end + 1), Date.now()];
-  if (links.some(({ notAfterMs }) => notAfterMs < nowMs)) return "CERT_HAS_EXPIRED";
-  if (links.some(({ notBeforeMs }) => notBeforeMs > nowMs)) return "CERT_NOT_YET_VALID";
-  return links.every((link) => link.permits("serverAuth")) ? undefined : "INVALID_PURPOSE";
-}
-
-let defaults: readonly ParsedCertificate[] | undefined;
-
-function defaultAuthorities(): readonly ParsedCertificate[] {
-  defaults ??= nodeTls().getCACertificates("default").map(parsed);
-  return defaults;
+/** Returns an error with the code that Node.js would give it. Node.js's own check of the host accepts a common name. */
+export function hostErrorOf({ raw }: PeerCertificate, host: string): Error | undefined {
+  const code = "ERR_TLS_CERT_ALTNAME_INVALID";
+  return raw !== undefined && parsed(raw).covers(host) ? undefined : Object.assign(new Error(code), { code });
 }
 
 function isVouchedFor(link: ParsedCertificate, authorities: readonly ParsedCertificate[]): boolean {
@@ -73,7 +44,7 @@ function isVouchedFor(link: ParsedCertificate, authorities: readonly ParsedCerti
 }
 
 /** A root names itself as its issuer. */
-function presentedFrom(first: DetailedPeerCertificate | undefined): ParsedCertificate[] {
+export function presentedFrom(first: DetailedPeerCertificate | undefined): ParsedCertificate[] {
   const presented: ParsedCertificate[] = [];
   for (let each = first; each?.raw !== undefined && presented.length < presentedMax; ) {
     presented.push(parsed(each.raw));
@@ -82,6 +53,6 @@ function presentedFrom(first: DetailedPeerCertificate | undefined): ParsedCertif
   return presented;
 }
 
-function parsed(certificate: string | Buffer): ParsedCertificate {
+function parsed(certificate: Buffer): ParsedCertificate {
   return new ParsedCertificate(new (nodeCrypto().X509Certificate)(certificate));
 }

@@ -1,7 +1,8 @@
 import type { Socket as RawSocket } from "node:net";
 import { formatAddress, isIp, withoutFinalDot } from "../../address/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { identityErrorOf } from "../crypto/presented-chain.ts";
+import { chainFaultOf } from "../crypto/deno-chain.ts";
+import { hostErrorOf, presentedFrom } from "../crypto/presented-chain.ts";
 import type { HandshakeFailure, TlsContext } from "../crypto/tls.ts";
 import { handshakeFailureOf } from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
@@ -62,14 +63,28 @@ export class NodeSocket implements Socket {
       socket: this.#tcp,
       ...names,
       secureContext,
-      checkServerIdentity: (_, peer) => identityErrorOf(peer, host, context),
+      checkServerIdentity: (_, peer) => hostErrorOf(peer, host),
       rejectUnauthorized: !insecureSkipVerify,
     });
     const failed = (error: Error) => done(handshakeFailureOf(error, host));
     raw.once("error", failed);
-    raw.once("secureConnect", () => {
+    const succeeded = (): void => {
       raw.off("error", failed);
       done();
+    };
+    const verifyChain = async (): Promise<void> => {
+      // No byte of the server may reach the handler before the verdict.
+      raw.pause();
+      const code = await chainFaultOf(presentedFrom(raw.getPeerCertificate(true)), context);
+      if (code !== undefined) throw Object.assign(new Error(code), { code });
+      raw.resume();
+    };
+    raw.once("secureConnect", () => {
+      if (insecureSkipVerify || !("Deno" in globalThis)) return succeeded();
+      verifyChain().then(
+        () => raw.destroyed || succeeded(),
+        (error: Error) => raw.destroy(error),
+      );
     });
     this.#raw = raw;
   }

@@ -25,6 +25,27 @@ export const deno = [
   "--allow-sys",
 ];
 
+const oldestDenoVersion = "2.8.0";
+
+/** The oldest Deno that the manual names. */
+export const oldestDeno = deno.with(
+  0,
+  join(
+    await installOnce(`npm-deno-${oldestDenoVersion}`, (directory) =>
+      runInstaller(
+        "npm",
+        "install",
+        "--no-audit",
+        "--no-fund",
+        "--prefix",
+        directory,
+        `deno@${oldestDenoVersion}`,
+      ),
+    ),
+    "node_modules/.bin/deno",
+  ),
+);
+
 /** Bundles files of a project as `webpack/NAME.cjs` and `esbuild/NAME.mjs`. A warning of webpack is an error. */
 export async function bundle(project, files: string[]): Promise<void> {
   const entry = Object.fromEntries(files.map((file) => [parse(file).name, `./${file}`]));

@@ -5,7 +5,7 @@ import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { Project } from "../package/project.ts";
 import { run, runtimes } from "../package/run.ts";
-import { deno } from "./application-tools.ts";
+import { deno, oldestDeno } from "./application-tools.ts";
 
 // Goal: on each runtime, the client accepts the same certificates of a server. Method: a relay on Node.js shows each
 // certificate before a real server, and the client writes through it.
@@ -14,8 +14,29 @@ const project = new Project();
 const host = "subjectAltName=DNS:localhost";
 const authority = "basicConstraints=CA:TRUE";
 
+const curve = (bits) => `ec -pkeyopt ec_paramgen_curve:P-${bits}`;
+const pss = "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest";
+/** The key of a CA that has this kind in its name, and the options with which that CA signs. */
+const signatures = {
+  "P-256 and SHA-384": [curve(256), "-sha384"],
+  "P-384 and SHA-256": [curve(384), "-sha256"],
+  "P-521 and SHA-256": [curve(521), "-sha256"],
+  "P-521 and SHA-512": [curve(521), "-sha512"],
+  "RSA-PKCS1": ["rsa:2048", "-sha512"],
+  "RSA-PSS and SHA-256": ["rsa:2048", `-sha256 ${pss}`],
+  "RSA-PSS and SHA-384": ["rsa:2048", `-sha384 ${pss}`],
+  Ed25519: ["ed25519", ""],
+};
+const signatureOf = (name) =>
+  Object.entries(signatures).find(([kind]) => name.includes(`${kind} CA`))?.[1] ?? [curve(256), ""];
+
 /** Each row has a name, its issuer, its extensions, and the verdict for a server. Without extensions, it has version 1. */
 const certificates = [
+  ...Object.keys(signatures).flatMap((kind) => [
+    [`${kind} CA`, "trusted", authority],
+    [`signed by ${kind}`, `${kind} CA`, host, "accepted"],
+    [`altered after ${kind}`, `${kind} CA`, host, "refused"],
+  ]),
   ["valid", "trusted", host, "accepted"],
   ["upper case", "trusted", "subjectAltName=DNS:LOCALHOST", "accepted"],
   ["issuing CA", "trusted", authority],
@@ -36,12 +57,12 @@ let ports;
 async function issue(name, issuer, extensions, commonName): Promise<void> {
   const openssl = (words, ...more) => project.run("openssl", ...words.split(" "), ...more);
   const key = ["-subj", `/CN=${commonName}`, "-keyout", `${name}.key`];
-  const request = "req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
+  const request = `req -newkey ${signatureOf(name)[0]} -nodes`;
   if (issuer === undefined) return void (await openssl(`${request} -x509`, ...key, "-out", `${name}.crt`));
   await openssl(`${request} -new -out request`, ...key);
   const more = extensions === "" ? [] : ["-extfile", project.write("extensions", `${extensions}\n`)];
   const own = await openssl(
-    "x509 -req -days 2 -in request",
+    `x509 -req -days 2 -in request ${signatureOf(issuer)[1]}`.trim(),
     "-CA",
     `${issuer}.crt`,
     "-CAkey",
@@ -51,8 +72,17 @@ async function issue(name, issuer, extensions, commonName): Promise<void> {
   const isBelowRoot = ["trusted", "other"].includes(issuer);
   project.write(
     `${name}.crt`,
-    own + (isBelowRoot ? "" : readFileSync(join(project.directory, `${issuer}.crt`))),
+    (name.startsWith("altered") ? withVersion2(own) : own) +
+      (isBelowRoot ? "" : readFileSync(join(project.directory, `${issuer}.crt`))),
   );
+}
+
+/** Deno itself accepts such a certificate by its names, so only the client's check of the signature can refuse it. */
+function withVersion2(pem: string): string {
+  const der = Buffer.from(pem.replace(/-----.+-----/g, ""), "base64");
+  const version3 = Buffer.from("a003020102", "hex");
+  der[der.indexOf(version3) + version3.length - 1] = 1;
+  return `-----BEGIN CERTIFICATE-----\n${der.toString("base64").replace(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
 }
 
 beforeAll(async () => {
@@ -83,10 +113,15 @@ beforeAll(async () => {
 });
 afterAll(cleanUp);
 
-const commands = { "Node.js": [runtimes.node], Bun: [runtimes.bun], Deno: deno };
-const runOn = async (runtime, file, variables = {}) =>
+const commands = {
+  "Node.js": [runtimes.node],
+  Bun: [runtimes.bun],
+  Deno: deno,
+  "the oldest Deno": oldestDeno,
+};
+const runOn = async (runtime, file, variables = {}, flags = []) =>
   JSON.parse(
-    await run([...commands[runtime], file], project.directory, {
+    await run([...commands[runtime], ...flags, file], project.directory, {
       DENO_DIR: temporaryDirectory(),
       DENO_NO_UPDATE_CHECK: "1",
       ...variables,
@@ -97,7 +132,7 @@ const writingWith = (tls) => `import { makeKVClient } from "kvraft-client";
   const verdicts = [];
   for (const port of ${ports}) {
     const client = makeKVClient("localhost:" + port, { pinned: true, failFast: "tls", timeoutMs: 60_000, tls: ${tls} });
-    verdicts.push(await client.put("a", "1").then(() => "accepted", ({ message }) => /its certificate/.test(message) ? "refused" : message));
+    verdicts.push(await client.put("a", "1").then(() => "accepted", ({ message }) => /its certificate|DECODE_ERROR/.test(message) ? "refused" : message));
     await client.close();
   }
   console.log(JSON.stringify(verdicts));`;
@@ -113,6 +148,27 @@ test.each(Object.keys(commands))(
     const defaults = project.write("defaults.js", writingWith("{}"));
     expect(named(await runOn(runtime, defaults))).toEqual(named(servers.map(() => "refused")));
     expect(named(await runOn(runtime, defaults, { NODE_EXTRA_CA_CERTS: "trusted.crt" }))).toEqual(expected);
+  },
+);
+
+test.each(["Deno", "the oldest Deno"])(
+  "on %s, each way to add a default CA gives the same verdicts",
+  async (runtime) => {
+    const expected = named(servers.map(([, , , verdict]) => verdict));
+    const defaults = project.write("defaults.js", writingWith("{}"));
+    expect(named(await runOn(runtime, defaults, { DENO_CERT: "trusted.crt" }))).toEqual(expected);
+    expect(named(await runOn(runtime, defaults, {}, ["--cert", "trusted.crt"]))).toEqual(expected);
+    // The first connection makes the client read the default CAs before the program replaces them.
+    const replacing = `import { readFileSync } from "node:fs";
+    import tls from "node:tls";
+    const early = makeKVClient("localhost:" + ${ports}[0], { pinned: true, timeoutMs: 60_000, tls: {} });
+    await early.put("a", "1").finally(() => early.close());
+    tls.setDefaultCACertificates([readFileSync("trusted.crt", "utf8")]);
+    ${writingWith("{}")}`;
+    const replaced = await runOn(runtime, project.write("replacing.js", replacing), {
+      DENO_CERT: "trusted.crt",
+    });
+    expect(named(replaced)).toEqual(expected);
   },
 );
 
