@@ -52,12 +52,8 @@ export async function isSignedBy({ raw }: X509Certificate, issuer: X509Certifica
     const key = await subtle.importKey("spki", spki, { ...scheme, ...curve }, false, ["verify"]);
     // The first byte of a bit string counts its unused bits.
     const signature = bits!.content.subarray(1);
-    return await subtle.verify(
-      scheme,
-      key,
-      curve ? paddedPair(signature, curve.bytes) : signature,
-      signed!.encoded,
-    );
+    const given = curve ? paddedPair(signature, curve.bytes) : signature;
+    return await subtle.verify(scheme, key, Uint8Array.from(given), Uint8Array.from(signed!.encoded));
   } catch {
     return false; // The peer chooses these bytes.
   }
