@@ -91,7 +91,8 @@ type EncodedType =
   | "number-transaction"
   | "wide-users"
   | "root-role"
-  | "passwords";
+  | "passwords"
+  | "checked-rotation";
 
 /**
  * The number of each type in an encoded command. Logs contain these numbers: a number never changes, and is never used for
@@ -120,6 +121,7 @@ const typeNumbers: Record<EncodedType, number> = {
   passwords: 19,
   "number-transaction": 21,
   purge: 20,
+  "checked-rotation": 22,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -150,6 +152,7 @@ const typeLevels: Record<EncodedType, number> = {
   follow: 8,
   passwords: 9,
   purge: 9,
+  "checked-rotation": 10,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -378,6 +381,7 @@ function decodeBody(type: EncodedType, reader: ByteReader): LogCommand {
     case "users":
     case "root-role":
     case "passwords":
+    case "checked-rotation":
     case "wide-users": {
       const command = new UsersCommand(reader);
       checkType(type, levelOfUserChange(command.change));
@@ -426,6 +430,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "users":
     case "root-role":
     case "passwords":
+    case "checked-rotation":
     case "wide-users":
       return checkType(type, levelOfUserChange(decodeUserChange(reader)));
     case "sweep":
@@ -445,7 +450,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
 }
 
 function typeOfUserChange(change: UserChange): EncodedType {
-  return (["users", "wide-users", "root-role", "passwords"] as const).find(
+  return (["users", "wide-users", "root-role", "passwords", "checked-rotation"] as const).find(
     (type) => typeLevels[type] === levelOfUserChange(change),
   )!;
 }

@@ -4,7 +4,7 @@ import { KvraftError } from "../lib/error.ts";
 export type FeatureLevel = number;
 
 /** The highest feature level that this build supports. */
-export const supportedLevel: FeatureLevel = 9;
+export const supportedLevel: FeatureLevel = 10;
 
 /**
  * The floor: this build works with the members and clients of `minSupportedRelease` and later, and serves only from
@@ -85,6 +85,9 @@ export const purgeLevel = 9;
  */
 export const numbersLevel = 9;
 
+/** From this feature level on, a rotation can name the generation of the password that its sender has seen. */
+export const checkedRotationLevel = 10;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 
@@ -97,6 +100,7 @@ const releases: Readonly<Record<FeatureLevel, { readonly version: string; readon
       "password rotation, conditions on numbers and on the number of keys, counters with bounds, " +
       "Idempotency-Key, compact --purge, writes of etcd's API that survive a change of the leader",
   },
+  10: { version: "0.17.0", adds: "a check that refuses the second of two concurrent password rotations" },
 };
 
 /** Returns the oldest release that can be a member at this level. Undefined if this build knows none. */

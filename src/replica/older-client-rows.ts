@@ -1,4 +1,4 @@
-import type { FeatureLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, passwordsLevel } from "../kv/feature-level.ts";
 import { metaKey, usersPrefix } from "../kv/keys.ts";
 import { encodeMeta, readMeta } from "../kv/meta.ts";
 import { decodeUserRow, encodeUserRow } from "../kv/users/user-rows.ts";
@@ -8,10 +8,10 @@ import { type Bytes, equalBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 
 /**
- * Returns a chunk of a snapshot for a client of the previous release, which refuses a meta row above its own `level`.
+ * Returns a chunk of a snapshot for a client of an earlier release, which refuses a meta row above its own `level`.
  *
- * A user keeps only the newer password of a rotation, because that release cannot read the row otherwise. The other rows
- * stay as they are. A client copies those that it knows byte for byte, and stops at any other, so its
+ * Below level 9, a user keeps only the newer password of a rotation, because the client cannot read the row otherwise. The
+ * other rows stay as they are. A client copies those that it knows byte for byte, and stops at any other, so its
  * backup is either whole or not made.
  */
 export function rowsAtLevel(chunk: Bytes, level: FeatureLevel): Bytes {
@@ -21,7 +21,9 @@ export function rowsAtLevel(chunk: Bytes, level: FeatureLevel): Bytes {
     else
       writeRow(
         writer,
-        row.key[0] === usersPrefix ? { ...row, record: withOnePassword(row.key, row.record) } : row,
+        level < passwordsLevel && row.key[0] === usersPrefix
+          ? { ...row, record: withOnePassword(row.key, row.record) }
+          : row,
       );
   return writer.take();
 }

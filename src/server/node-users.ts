@@ -65,6 +65,7 @@ export class NodeUsers {
       audit,
       warn: (line) => replica.log("warn", line),
       checksPeers: () => this.#checksPeers,
+      featureLevel: () => machine.featureLevel,
       tokenLifeMs: config.etcd?.nativeClients ? config.etcd.tokenTtlMs : undefined,
     });
     this.#mark = resetMark;

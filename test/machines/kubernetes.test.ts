@@ -136,7 +136,7 @@ test("the manual's commands install three members with TLS, and those of the not
   const [, certificates] = /### Your own certificates.*?```sh\n(.*?)```/s.exec(
     readFileSync("docs/reference/deployment.md", "utf8"),
   );
-  // The previous release cannot run in a secure pod.
+  // 0.15.0 cannot run in a secure pod.
   const helm = `${certificates}${kubectl} create secret generic root --from-file password
     kubectl label namespace kvraft pod-security.kubernetes.io/enforce=restricted
     helm -f /opt/node/values.yml --set image.tag=${previous},secure=false,tls.secret=tls`;

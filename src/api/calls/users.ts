@@ -43,6 +43,8 @@ export interface UsersView {
     readonly hasPassword: boolean;
     /** Set while the user has two passwords. */
     readonly isRotating?: true;
+    /** The generation of the newest password. Only administrators get it, and only if a rotation may name it (level 10). */
+    readonly generation?: number;
   }[];
   readonly roles: readonly {
     readonly name: string;

@@ -39,7 +39,8 @@ export class Users {
 
   /**
    * Gives a user a second password. Both work until `finishRotation`, so no login ends. During a rotation, the call rejects
-   * with `ErrUsers`, unless `replace` is set, which ends the newer password and keeps the older one.
+   * with `ErrUsers`, unless `replace` is set, which ends the newer password and keeps the older one. From feature level
+   * 10 on, it also rejects with `ErrUsers` if another client changes or rotates the password during the call.
    */
   async rotatePassword(
     user: string,
@@ -48,14 +49,19 @@ export class Users {
   ): Promise<void> {
     const name = "rotate the password";
     checkPassword(password);
-    if (replace !== true && (await this.show(user, options))?.isRotating)
+    checkName("user", user);
+    const { users, generations } = checkComplete(await readUsers(this.#core, name, options), name);
+    if (replace !== true && users.find((each) => each.name === user)?.isRotating)
       throw new KVError(
         "done",
         "ErrUsers",
         `Cannot ${name}: the user ${JSON.stringify(user)} has two passwords already; ` +
           "finish that rotation (--finish), or replace its newer password (--replace)",
       );
-    await this.#withHash(name, "rotate-password", user, password, options);
+    const hash = await hashOf(this.#core, name, password, options);
+    const generation = generations.get(user);
+    const check = generation === undefined ? {} : { generation };
+    await sendUserChange(this.#core, name, { type: "rotate-password", user, hash, ...check }, options);
     this.#core.credentials?.passwordChanged(user, password);
   }
 
@@ -114,7 +120,7 @@ export class Users {
 
   async #withHash(
     name: string,
-    type: "add-user" | "set-password" | "rotate-password",
+    type: "add-user" | "set-password",
     user: string,
     password: string | null,
     options: CallOptions,

@@ -43,6 +43,8 @@ export interface UserList extends AuthStatus {
   readonly isComplete: boolean;
   readonly users: readonly User[];
   readonly roles: readonly Role[];
+  /** The generation of each user's newest password. Empty if the cluster cannot check a rotation. */
+  readonly generations: ReadonlyMap<string, number>;
 }
 
 /** Decodes the server's JSON list of users and roles. Throws DecodeError if it is malformed. */
@@ -64,6 +66,9 @@ export function userListOf(json: string): UserList {
         name: nameOf(name),
         permissions: permissions.map(permissionOf),
       })),
+      generations: new Map(
+        view.users.flatMap(({ name, generation }) => (isGeneration(generation) ? [[name, generation]] : [])),
+      ),
     };
   } catch (error) {
     // Invalid JSON throws a SyntaxError, and a missing or mistyped field a TypeError. Both mean a malformed reply.
@@ -83,6 +88,10 @@ function permissionOf({ access, startHex, endHex }: UsersView["roles"][0]["permi
   const end = boundOf(endHex);
   const isPrefix = prefixEnd !== undefined && compareBytes(prefixEnd, end) === 0;
   return isPrefix ? { access, prefix: start } : { access, start, end };
+}
+
+function isGeneration(value: unknown): value is number {
+  return typeof value === "number" && value >>> 0 === value;
 }
 
 function boundOf(hex: unknown): Bytes {

@@ -103,6 +103,7 @@ function changeUser(state: State, change: ChangeWith<"user">): Reason {
       return void users.put(withPassword(user, change.hash), revision);
     case "rotate-password": {
       if (user.hash === "" || change.hash === "") return "noPassword";
+      if ("generation" in change && change.generation !== user.generation) return "rotationConflict";
       const older = user.older ?? { generation: user.generation, hash: user.hash };
       return void users.put({ ...withPassword(user, change.hash), older }, revision);
     }

@@ -10,6 +10,7 @@
  *                 | set-permission 13, role text, permission | add-root 14 | delete-root 15
  *                 | rotate-password 16, user text, hash text | finish-rotation 17, user text
  *                 | change-own-password 18, user text, hash text, generation u32
+ *                 | rotate-password 19, user text, hash text, generation u32
  *     permission := access u8 (1 read, 2 write, 3 both), range (key-range.ts)
  *
  * Example, the role "r" may read the keys that begin with "a": 09 01 72 01 01 61 01 01 62.
@@ -17,7 +18,13 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { passwordsLevel, rootRoleLevel, usersLevel, wideLevel } from "../feature-level.ts";
+import {
+  checkedRotationLevel,
+  passwordsLevel,
+  rootRoleLevel,
+  usersLevel,
+  wideLevel,
+} from "../feature-level.ts";
 import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 
 export type Access = "read" | "write" | "readwrite";
@@ -34,8 +41,16 @@ export type UserChange =
   | { readonly type: "add-root" | "delete-root" }
   /** `hash` is a password hash from the RPC method HashPassword. If it is empty, the user can log in only by certificate. */
   | { readonly type: "add-user" | "set-password"; readonly user: string; readonly hash: string }
-  /** Adds a newer password, in place of the newer one of a rotation in progress. `finish-rotation` ends the older one. */
-  | { readonly type: "rotate-password"; readonly user: string; readonly hash: string }
+  /**
+   * Adds a newer password, in place of the newer one of a rotation in progress. `finish-rotation` ends the older one.
+   * With `generation`, the change is refused unless the user's newest password still has that generation.
+   */
+  | {
+      readonly type: "rotate-password";
+      readonly user: string;
+      readonly hash: string;
+      readonly generation?: number;
+    }
   | { readonly type: "delete-user" | "finish-rotation"; readonly user: string }
   | { readonly type: "grant-role" | "revoke-role"; readonly user: string; readonly role: string }
   | { readonly type: "add-role" | "delete-role"; readonly role: string }
@@ -68,7 +83,7 @@ export const secretBytes = 32;
 export const accesses = [undefined, "read", "write", "readwrite"] as const;
 
 /** The position of a type in this list is its number in an encoded change. */
-const types: readonly UserChange["type"][] = [
+const types: readonly (UserChange["type"] | "checked-rotation")[] = [
   ...(["enable", "disable", "add-user", "set-password", "delete-user", "grant-role", "revoke-role"] as const),
   ...([
     "add-role",
@@ -83,6 +98,7 @@ const types: readonly UserChange["type"][] = [
     "rotate-password",
     "finish-rotation",
     "change-own-password",
+    "checked-rotation",
   ] as const),
 ];
 
@@ -93,6 +109,7 @@ export function levelOfUserChange(change: UserChange): number {
     case "delete-root":
       return rootRoleLevel;
     case "rotate-password":
+      return "generation" in change ? checkedRotationLevel : passwordsLevel;
     case "finish-rotation":
     case "change-own-password":
       return passwordsLevel;
@@ -124,7 +141,8 @@ export function isBcrypt(hash: string): boolean {
 }
 
 export function encodeUserChange(writer: ByteWriter, change: UserChange): void {
-  writer.u8(types.indexOf(change.type));
+  const isChecked = change.type === "rotate-password" && "generation" in change;
+  writer.u8(types.indexOf(isChecked ? "checked-rotation" : change.type));
   if ("user" in change) writer.text(change.user);
   if ("hash" in change) writer.text(change.hash);
   if ("generation" in change) writer.u32(change.generation);
@@ -152,6 +170,13 @@ export function decodeUserChange(reader: ByteReader): UserChange {
       return { type, user: decodeName(reader), hash: decodeHash(reader) };
     case "change-own-password":
       return { type, user: decodeName(reader), hash: decodeHash(reader), generation: reader.u32() };
+    case "checked-rotation":
+      return {
+        type: "rotate-password",
+        user: decodeName(reader),
+        hash: decodeHash(reader),
+        generation: reader.u32(),
+      };
     case "delete-user":
     case "finish-rotation":
       return { type, user: decodeName(reader) };

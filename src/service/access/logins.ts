@@ -1,5 +1,6 @@
 import type { Credential, Grant, OwnPassword, UsersView } from "../../api/calls/users.ts";
 import { ServiceError } from "../../api/service-error.ts";
+import { checkedRotationLevel, type FeatureLevel } from "../../kv/feature-level.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { isPermitted } from "../../kv/users/permissions.ts";
 import type { UserChange } from "../../kv/users/user-change.ts";
@@ -27,6 +28,7 @@ export interface LoginsOptions {
   readonly warn: (line: string) => void;
   /** Whether servers must prove that they are members, by a cluster key or by certificates. */
   readonly checksPeers: () => boolean;
+  readonly featureLevel: () => FeatureLevel;
   /** The life of a new token on the ports that have no setting for it. */
   readonly tokenLifeMs?: number | undefined;
 }
@@ -171,7 +173,7 @@ export class Logins {
    * which may be outdated. Otherwise the read is linearizable.
    */
   view(caller: CallerIdentity, isStale: boolean, done: (view: UsersView | Problem) => void): void {
-    const { service, users, checksPeers } = this.#options;
+    const { service, users, checksPeers, featureLevel } = this.#options;
     const answer = (isCurrent: boolean) => {
       if (!isCurrent) return done(notCurrent);
       if (!caller.source.isOpen || caller.source.isBacklogged())
@@ -183,8 +185,9 @@ export class Logins {
       });
       if (problem !== undefined) return done(problem);
       const isComplete = isPermitted({ type: "list-users" }, service.authorizer.rightsOf(caller.login));
+      const showsGenerations = isComplete && featureLevel() >= checkedRotationLevel;
       done({
-        ...usersViewOf(users, users.userOf(caller.login), isComplete),
+        ...usersViewOf(users, users.userOf(caller.login), isComplete, showsGenerations),
         isEnabled: service.authorizer.isEnabled,
         ...(caller.login?.principal === interimLogin.principal && { user: keyHolderName }),
         ...(isComplete && { checksPeers: checksPeers() }),

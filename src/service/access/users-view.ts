@@ -16,6 +16,7 @@ export function usersViewOf(
   table: ReadonlyUserTable,
   own: StoredUser | undefined,
   isComplete: boolean,
+  showsGenerations = false,
 ): UsersView {
   const seen = { isEnabled: table.meta.isEnabled, user: own?.name ?? "", isComplete };
   const users = isComplete ? [...table.byName.values()] : own === undefined ? [] : [own];
@@ -24,11 +25,12 @@ export function usersViewOf(
     : (own?.roles ?? []).flatMap((name) => table.roles.get(name) ?? []);
   return {
     ...seen,
-    users: users.sort(byName).map(({ name, roles, hash, older }) => ({
+    users: users.sort(byName).map(({ name, roles, hash, older, generation }) => ({
       name,
       roles,
       hasPassword: hash !== "",
       ...(older && { isRotating: true as const }),
+      ...(showsGenerations && { generation }),
     })),
     roles: roles.sort(byName).map(({ name, permissions }) => ({
       name,

@@ -1,8 +1,12 @@
 import { expect, test } from "bun:test";
+import { usersCommand } from "../../../src/kv/command.ts";
+import { passwordsLevel } from "../../../src/kv/feature-level.ts";
 import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../../src/kv/users/user-rows.ts";
 import { checkChange } from "../../../src/standby/admission.ts";
+import { quickHash } from "../../support/simulated/quick-passwords.ts";
 import { errorOf } from "../coordination/stage.ts";
-import { alice, withUsers } from "./client-stage.ts";
+import { alice, root, withUsers } from "./client-stage.ts";
+import { passwordOf, UsersStage } from "./users-stage.ts";
 
 const newer = { ...alice, password: "the newer secret" };
 const codeOf = async (call) => (await errorOf(call)).code;
@@ -57,6 +61,45 @@ test(
     ).toBe("ErrPermission");
   }),
 );
+
+test.each([false, true])("of two simultaneous rotations, only one succeeds (replace: %p)", (replace) =>
+  withUsers(async ({ admin, as }) => {
+    if (replace) await admin.users.rotatePassword(alice.user, newer.password);
+    const passwords = ["one secret", "another secret"];
+    const results = await Promise.allSettled(
+      passwords.map((password) => as(root).users.rotatePassword(alice.user, password, { replace })),
+    );
+    expect(results.flatMap(({ reason }) => reason ?? [])).toMatchObject([
+      { code: "ErrUsers", message: expect.stringContaining("meanwhile") },
+    ]);
+    const accepted = passwords[results.findIndex(({ status }) => status === "fulfilled")];
+    for (const password of [alice.password, accepted]) await as({ ...alice, password }).get("shop/a");
+  }, 3)(),
+);
+
+test("a rotation without a check, as 0.16.0 sends it, replaces the newer password at every level", async () => {
+  const stage = await new UsersStage(1).start();
+  for (const password of ["one secret", "another secret"])
+    await stage.change({ type: "rotate-password", user: "root", hash: quickHash(password) });
+  await stage.as(passwordOf("root", "another secret"));
+  await stage.world.stop();
+});
+
+test("below level 10, a rotation works, and a check does not enter the log", async () => {
+  const stage = await new UsersStage(1).start({ levelMax: passwordsLevel });
+  const checked = usersCommand({
+    type: "rotate-password",
+    user: "root",
+    hash: quickHash("x"),
+    generation: 1,
+  });
+  expect(await stage.status(stage.root.propose(checked))).toBe("ErrLevel");
+  const { users } = stage.library("root");
+  await stage.world.wait(users.rotatePassword("root", "one secret"));
+  await stage.world.wait(users.rotatePassword("root", "another secret", { replace: true }));
+  await stage.as(passwordOf("root", "another secret"));
+  await stage.world.stop();
+});
 
 test(
   "a user changes their own password only with the present one",

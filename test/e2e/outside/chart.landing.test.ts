@@ -120,9 +120,7 @@ test("with all features, this release and the previous one accept the configurat
     const variables = podIn(objects).containers[0].env.map(({ name, value }) => [name, here(value)]);
     const env = { ...Object.fromEntries(variables), AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b" };
     const outcome = await run([program, "server", "--check-config", "kvraft.yml", "--me", "0"], { cwd, env });
-    const ignored =
-      "kvraft: warning: these environment variables are no settings and are ignored: KVRAFT_SECURE\n";
-    expect(outcome).toEqual({ status: 0, stdout: "OK\n", stderr: program === binary ? "" : ignored });
+    expect(outcome).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
   }
 });
 
@@ -137,9 +135,13 @@ test("no value and no version changes what Kubernetes forbids to change in the S
   };
   const namesOf = (objects) => objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`).sort();
   const configOf = (objects) => parse(objects.find(({ kind }) => kind === "ConfigMap").data["kvraft.yml"]);
-  const { all } = await renderChart({ image, memberSync: false, secure: false });
+  const { all } = await renderChart({ image, memberSync: false });
   expect([namesOf(all), configOf(all)]).toEqual([namesOf(old), configOf(old)]);
-  for (const objects of [all, (await renderChart(everything)).all, (await renderChart({ image })).all])
+  for (const objects of [
+    all,
+    (await renderChart(everything)).all,
+    (await renderChart({ image, secure: false })).all,
+  ])
     expect(fixedOf(objects)).toEqual(fixedOf(old));
 });
 
@@ -158,7 +160,7 @@ test("empty volumes form no cluster: rejoin is the default, and the only hook sy
   expect(await templateOf(everything)).toBe(text);
 });
 
-test("by default the pods are secure, under the Services' names, and the previous release refuses to run in them", async () => {
+test("by default the pods are secure, under the Services' names, and the previous release runs in them, but not 0.15.0", async () => {
   const objects = await renderChart({ image, config: { certificateHosts: ["kv.example.org"] } });
   expect(configIn(objects).certificateHosts).toEqual(
     expect.arrayContaining(["http.kvraft.svc", "members.kvraft.svc.cluster.local", "kv.example.org"]),
@@ -172,8 +174,9 @@ test("by default the pods are secure, under the Services' names, and the previou
   const text = objects.ConfigMap.data["kvraft.yml"];
   writeFileSync(`${cwd}/kvraft.yml`, text.replace(/\/etc\/kvraft-\w+|\/var\/lib\/kvraft/g, cwd));
   const check = (program) => run([program, "server", "--check-config", "kvraft.yml", "--me", "0"], { cwd });
-  expect(await check(binary)).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
-  expect(await check(await programOf(previousRelease))).toMatchObject({
+  for (const program of [binary, await programOf(previousRelease)])
+    expect(await check(program)).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
+  expect(await check(await programOf("0.15.0"))).toMatchObject({
     status: 2,
     stderr: expect.stringContaining("secure"),
   });

@@ -8,11 +8,11 @@ import { isLanding } from "../../support/repetitions.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { etcdRelease, release35 } from "./etcd-snapshots.ts";
 import { etcdTool, goProgram } from "./programs.ts";
-import { previousRelease, programOf, released } from "./release-programs.ts";
+import { programOf, released } from "./release-programs.ts";
 
 async function installForLanding() {
   for (const name of ["etcd", "etcdctl", "twin", "h2spec"]) await goProgram(name);
-  await programOf(previousRelease);
+  for (const version of Object.keys(released)) await programOf(version);
 }
 
 async function installAll() {

@@ -13,7 +13,7 @@ import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
 import { makeNetwork, Site } from "./pods/site.ts";
 import { background, outputOf } from "./programs.ts";
-import { commitOf, previousRelease, programOf } from "./release-programs.ts";
+import { commitOf, programOf, released } from "./release-programs.ts";
 
 // Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -23,7 +23,9 @@ afterAll(cleanUp);
 const ops = join(import.meta.dir, "../../../ops/kubernetes");
 const plainFile = readFileSync(join(ops, "kvraft.yml"), "utf8");
 const image = /image: (.*)/.exec(plainFile)[1];
-const oldImage = image.replace(/:.*/, `:${previousRelease}`);
+/** The last release whose clusters are open, so that an upgrade must choose `secure`. */
+const openRelease = "0.15.0";
+const imageOf = (release) => image.replace(/:.*/, `:${release}`);
 const names = ["kvraft-0", "kvraft-1", "kvraft-2"];
 const repository = image.replace(/:.*/, "");
 
@@ -42,7 +44,8 @@ beforeAll(async () => {
     "statefulset,disruption,endpointslice,pvc-protection,serviceaccount,garbagecollector,job",
     "--leader-elect=false",
   );
-  images = { [image]: makeImage(), [oldImage]: makeImage(await programOf(previousRelease)) };
+  images = { [image]: makeImage() };
+  for (const release of Object.keys(released)) images[imageOf(release)] = makeImage(await programOf(release));
 }, 900_000);
 
 test.skipIf(network === undefined)(
@@ -122,11 +125,11 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
 
   afterAll(() => kubelet?.stop());
 
-  test("pods of the previous release form a cluster from its plain file", async () => {
-    oldFile = await outputOf(["git", "show", `${commitOf(previousRelease)}:ops/kubernetes/kvraft.yml`]);
-    await kubectl("apply -f -", oldFile.replace(/image: .*/, `image: ${oldImage}`));
+  test("pods of 0.15.0 form a cluster from its plain file", async () => {
+    oldFile = await outputOf(["git", "show", `${commitOf(openRelease)}:ops/kubernetes/kvraft.yml`]);
+    await kubectl("apply -f -", oldFile.replace(/image: .*/, `image: ${imageOf(openRelease)}`));
     await settled();
-    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain(previousRelease);
+    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain(openRelease);
     site.startWriter();
   });
 
@@ -140,7 +143,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
       oldFile.replace(/image: .*/, `image: ${image}`).replace(/env:\n( +)/, `$&- ${variable}\n$1`),
     );
     expect(idsOf(await settled())).toEqual(ids);
-    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).not.toContain(previousRelease);
+    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).not.toContain(openRelease);
   });
 
   test("Helm takes the cluster over as the manual says, but changes nothing until secure is chosen", async () => {
@@ -355,7 +358,7 @@ describe.skipIf(ipv6Network === undefined)(
 );
 
 describe.skipIf(network === undefined || !isThorough)(
-  "a release of the previous chart, with TLS and authentication",
+  "a release of the chart of 0.15.0, with TLS and authentication",
   () => {
     let site, chart, certs;
     const upgrade = (values) => site.helm(`upgrade safe ${chart} --reuse-values`, values);
@@ -387,7 +390,7 @@ describe.skipIf(network === undefined || !isThorough)(
       const files = `--from-file=${certs}/ca.crt --from-file=tls.crt=${certs}/${site.name}-0.crt --from-file=tls.key=${certs}/${site.name}-0.key`;
       await site.kubectl(`create secret generic tls ${files}`);
       await site.kubectl("create secret generic root --from-literal=password=long-and-secret");
-      await site.helm(`install safe ${await chartOf(previousRelease)}`, {
+      await site.helm(`install safe ${await chartOf(openRelease)}`, {
         image: { repository },
         replicas: 1,
         tls: { secret: "tls" },
@@ -406,7 +409,7 @@ describe.skipIf(network === undefined || !isThorough)(
       await expect(upgrade({ replicas: 3 })).rejects.toThrow("add --set secure=false");
       await upgrade({ replicas: 3, secure: false });
       await site.settled();
-      expect(await site.command("version")).not.toContain(previousRelease);
+      expect(await site.command("version")).not.toContain(openRelease);
     });
 
     test("an upgrade cures a shrink that was interrupted after its hook", async () => {
@@ -474,14 +477,17 @@ describe.skipIf(network === undefined || !isThorough)(
       );
     });
 
-    test("the image goes back to the previous release while the upgrade is not finalized", async () => {
-      await upgrade({ image: { tag: previousRelease } });
-      await site.settled();
-      expect(await site.command("version")).toContain(previousRelease);
-      await upgrade({ image: { tag: "" } });
-      await site.settled();
-      expect(await site.command("version")).not.toContain(previousRelease);
-    });
+    test.each(Object.keys(released))(
+      "the image goes back to %s while the upgrade is not finalized",
+      async (release) => {
+        await upgrade({ image: { tag: release } });
+        await site.settled();
+        expect(await site.command("version")).toContain(release);
+        await upgrade({ image: { tag: "" } });
+        await site.settled();
+        expect(await site.command("version")).not.toContain(release);
+      },
+    );
 
     test("after the loss of all volumes, the hook lets a restore begin", async () => {
       const pods = site.podNames(3);

@@ -21,6 +21,7 @@ export function randomUserChange(prng: Prng): UserChange {
     { type: prng.pick(["add-user", "set-password"] as const), user, hash: prng.pick(["", hash]) },
     { type: "delete-user", user },
     { type: "rotate-password", user, hash },
+    { type: "rotate-password", user, hash, generation: prng.pick([1, 2, 3]) },
     { type: "finish-rotation", user },
     { type: "change-own-password", user, hash, generation: prng.pick([1, 2, 3]) },
     { type: prng.pick(["grant-role", "revoke-role"] as const), user, role },

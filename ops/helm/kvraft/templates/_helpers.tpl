@@ -114,7 +114,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- if or .Values.serviceMonitor.enabled (eq .Values.auth.clientCertificates "required") }}true{{ end -}}
 {{- end }}
 
-{{/* The servers' configuration. With secure=false, it has no setting that the previous release refuses, so the image can be
+{{/* The servers' configuration. With secure=false, it has no setting that 0.15.0 refuses, so the image can be
 rolled back. That release would ignore KVRAFT_SECURE=true and serve everybody, so true is in the file too. */}}
 {{- define "kvraft.config" -}}
 {{- $servers := list }}

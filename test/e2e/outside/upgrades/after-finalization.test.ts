@@ -34,6 +34,7 @@ async function startFilled(program) {
   await client.roles.add("reader");
   await client.roles.grant("reader", "read", { prefix: "p" });
   await client.users.grant("ann", "reader");
+  await client.users.rotatePassword("ann", "the newer secret of ann");
   await client.users.add(root.user, root.password);
   await client.users.grant(root.user, "admin");
   await client.auth.enable();
@@ -103,6 +104,13 @@ test("the earlier releases take over the data of the next one, until that has da
     const { path, code, stderr } = await saveWith(program, cluster);
     expect([code, existsSync(path), stderr]).toEqual([2, false, expect.stringContaining("unknown kind")]);
   }
+}, 600_000);
+
+test("a backup by 0.15.0 keeps only the newer password of a rotation", async () => {
+  await using cluster = await startFilled(binary);
+  await using restored = await restoreWith(await programOf("0.15.0"), cluster);
+  const ann = restored.client({ ...patient, user: "ann", password: "the newer secret of ann" });
+  expect(await ann.users.show("ann")).toEqual({ name: "ann", roles: ["reader"], hasPassword: true });
 }, 600_000);
 
 test("the previous release takes over today's data", async () => {

@@ -12,9 +12,11 @@ import {
   startAll,
   startPair,
 } from "../../standby/sites.ts";
-import { notFinalized, programOf } from "../release-programs.ts";
+import { programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
+
+const atLevel8 = { levelMax: 8 };
 
 async function restartWith(cluster, program: string): Promise<void> {
   await killAll(cluster);
@@ -25,7 +27,7 @@ async function restartWith(cluster, program: string): Promise<void> {
 const awaitFence = (cluster) => awaitRole(cluster, "its fence", ({ role }) => role === "fenced");
 
 test("a successor that has gone back to 0.15.0 keeps the mark, and a running primary yields to it", async () => {
-  await using pair = await startPair({}, { settings: notFinalized });
+  await using pair = await startPair({}, { settings: atLevel8 });
   pair.isCut = true;
   await pair.atStandby.standby.promote({ force: true });
   await restartWith(pair.standby, await programOf("0.15.0"));
@@ -34,7 +36,7 @@ test("a successor that has gone back to 0.15.0 keeps the mark, and a running pri
 });
 
 test("a standby of 0.15.0 refuses a drill, and its forced promotion leaves a running primary alone", async () => {
-  await using pair = await startPair({ standby: await programOf("0.15.0") }, { settings: notFinalized });
+  await using pair = await startPair({ standby: await programOf("0.15.0") }, { settings: atLevel8 });
   expect(await promoteBehindCut(pair, "--drill")).toMatchObject(says(4, "before 0.16.0"));
   expect(await promoteBehindCut(pair)).toMatchObject(prints(0, "fences itself only when it restarts"));
   await awaitTrouble(pair.source, "two primaries");

@@ -1,6 +1,6 @@
 // Goal: a switchover works with the previous release at either site, which can take a site back afterwards.
 import { afterAll, describe, expect, test } from "bun:test";
-import { minSupportedLevel, supportedLevel } from "../../../../src/kv/feature-level.ts";
+import { supportedLevel } from "../../../../src/kv/feature-level.ts";
 import { binary, kvraft } from "../../../support/processes/binary.ts";
 import { Cluster } from "../../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
@@ -65,7 +65,7 @@ test("a source does not finalize by itself while a standby of the previous relea
   await restartWith(source, binary);
   await awaitFollowing(standby);
   await Bun.sleep(12_000);
-  expect((await atSource.status())[0].level).toBe(minSupportedLevel);
+  expect((await atSource.status())[0].level).toBe(notFinalized.levelMax);
   await restartWith(standby, binary);
   await source.awaitStatus("the finalization", ([{ level }]) => level === supportedLevel);
 });
@@ -102,7 +102,7 @@ test.each(["standby", "source"])(
     await write("before the upgrade");
     for (const site of [standby, source]) await restartWith(site, binary);
     await write("after the upgrade");
-    expect(await levels()).toEqual([minSupportedLevel, minSupportedLevel]);
+    expect(await levels()).toEqual([notFinalized.levelMax, notFinalized.levelMax]);
 
     for (const site of first === "standby" ? [standby, source] : [source, standby]) {
       expect(await site.cli(["upgrade", "finalize", "--yes"], patient)).toMatchObject({ code: 0 });

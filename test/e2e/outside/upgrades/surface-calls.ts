@@ -26,6 +26,12 @@ export const commandLines = [
   ...["user show ann", "user list", "role show app", "role list", "auth status", "auth enable"],
   ...["snapshot save b.kvraft", "compact", "get a --revision 2", "scrub", "health --wait 50s"],
   ...["set s 1", "incr s", "ls", "rm s", "get s --default none", "get a --wait 10s --json"],
+  ...[
+    "user add shop --prefix shop/ --url",
+    "user rotate shop",
+    "user rotate shop --finish",
+    "compact --purge --yes",
+  ],
 ];
 
 export const httpRequests = [

@@ -12,9 +12,6 @@ import { comparePackages, packageOf } from "./surface-types.ts";
 
 afterAll(cleanUp);
 
-/** The patterns of durations now allow every unit that the parser knows, such as `w` and `min`. */
-const isWidened = (fact: string) => /^OpenAPI .* pattern is .*\(ms\|s\|m\|h\|d\)/.test(fact);
-
 describe(`the binary keeps from ${previousRelease}`, () => {
   let old: Set<string>;
   let current: Set<string>;
@@ -36,25 +33,13 @@ describe(`the binary keeps from ${previousRelease}`, () => {
     ["metric", 50],
   ])("each fact of the kind %s", (kind, countMin) => {
     const facts = [...old].filter((fact) => fact.startsWith(`${kind} `));
-    expect(facts.filter((fact) => !current.has(fact) && !isWidened(fact))).toEqual([]);
+    expect(facts.filter((fact) => !current.has(fact))).toEqual([]);
     expect(facts.length).toBeGreaterThanOrEqual(countMin);
   });
 });
 
-const intendedBreaks = [
-  // The declaration of ClientEnd shows a field of the native protocol's hello, which no application sets.
-  "kvraft: ClientEnd(hello).isPadded is removed",
-  "kvraft: makeKVClient(servers) is no longer ClientEnd",
-  "kvraft: makeKVClient(servers).twin().credentials.check(connection).hello.isPadded is removed",
-  // These optional fields served only a rollback to a release before 0.15.0.
-  "kvraft: makeKVClient().status().upgrade.longForms is removed",
-  "kvraft: makeKVClient().upgradeStatus().members.isDiskFull is removed",
-  "kvraft: makeKVClient().upgradeStatus().members.longForms is removed",
-  // The changelog has an upgrade step for each of these.
-  "kvraft: makeKVClient().namespace().collection().update(next)() is no longer undefined",
-  "kvraft: makeKVClient().namespace().update(next)() is no longer undefined",
-  "kvraft: type NextValue() is no longer undefined",
-];
+/** The changelog has an upgrade step for each of these. */
+const intendedBreaks = [];
 
 test(`the library keeps the exports of ${previousRelease}, and their types`, async () => {
   const { breaks, exportCount } = comparePackages(await packageOf(previousRelease), root);
