@@ -21,7 +21,7 @@ import type { Caller, Proposer } from "./caller.ts";
 import { type KeyCommand, type Problem, sizeProblemOf } from "./command-limits.ts";
 import { idempotencyProblemOf, isRepeat } from "./idempotency-admission.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
-import { workOf } from "./needs-space.ts";
+import { operationsOf, workOf } from "./needs-space.ts";
 import { RecentResults } from "./recent-results.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
@@ -91,6 +91,7 @@ export class WriteProcessor {
     const principal = login?.principal ?? nobody.principal;
     const problem =
       this.#requests.authorizer.refusalOf(caller, command) ??
+      this.#revocationProblemOf(caller, command) ??
       this.#roleProblemOf(command, login) ??
       accessProblemOf(this.#replica, command, login) ??
       this.#problemOf(command, bytes.length) ??
@@ -117,6 +118,14 @@ export class WriteProcessor {
     else if (machine.featureLevel < tagLevel) caller.refused("ErrBusy", "The upgrade is being finalized");
     else return false;
     return true;
+  }
+
+  #revocationProblemOf(caller: Caller, command: LogCommand): Problem | undefined {
+    const { authorizer } = this.#requests;
+    // The rights come first, so that the transactions of writers are not searched.
+    if (command.type !== "transaction" || authorizer.rightsOf(caller.login).mayWriteAny) return undefined;
+    const revokes = operationsOf(command.transaction).some(({ type }) => type === "revoke");
+    return revokes ? authorizer.readerRefusalOf(caller, command, "revoke a lease") : undefined;
   }
 
   #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {

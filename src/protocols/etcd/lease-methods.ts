@@ -4,7 +4,8 @@ import { idOf, leaseOf, ttlMsOf } from "../../etcd-format/translation.ts";
 import type { Draft } from "../../etcd-format/wire/messages.ts";
 import { undecidedTtlMs } from "../../kv/commands/renew.ts";
 import { leaseIdAt } from "../../kv/lease/lease-id.ts";
-import { leaseKeysRead } from "../../kv/lease/lease-read.ts";
+import { leaseKeysRead, leasesRead } from "../../kv/lease/lease-read.ts";
+import { isPermitted } from "../../kv/users/permissions.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { asServer, permit } from "./admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "./call.ts";
@@ -91,6 +92,7 @@ export const leaseMethods: readonly GrpcMethod[] = [
       const forwarded = forwards(call) && (await forwardQuestion(call, "LeaseLeases", {}));
       if (forwarded) return forwarded;
       await call.db.catchUp(call);
+      permitListing(call);
       const { revision, leases } = await call.db.leases(asServer(call));
       const parts: Bytes[] = [];
       for (let at = 0, keyCount = 0; at < leases.length; keyCount = 0) {
@@ -107,6 +109,15 @@ export const leaseMethods: readonly GrpcMethod[] = [
     },
   }),
 ];
+
+/** The keys' permissions do not protect an empty lease. A user who may read all keys can list the leases on every port. */
+function permitListing(call: GrpcCall): void {
+  const { authorizer } = call.host.services.requireMember();
+  const request = { type: "page", range: leasesRead() } as const;
+  if (isPermitted(request, authorizer.rightsOf(call.login))) return;
+  const problem = authorizer.readerRefusalOf(call, request, "list the leases");
+  if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
+}
 
 export async function grant(
   call: GrpcCall,

@@ -62,6 +62,16 @@ export class Authorizer {
   }
 
   /**
+   * Refuses a user who may write no key. A lease is protected by its keys, so `isPermitted` leaves an empty one open to every
+   * user. It cannot have this rule, because it also decides the results of the entries that are in the log already.
+   */
+  readerRefusalOf(caller: CallerIdentity, request: Request, action: string): Problem | undefined {
+    const rights = this.rightsOf(caller.login);
+    if (rights.mayWriteAny) return undefined;
+    return this.#refuse(caller, request, rights, `permission to write any key, which is needed to ${action}`);
+  }
+
+  /**
    * A quick check before a request is queued: returns a refusal if a required login is missing or expired. Permissions are
    * checked later, by `refusalOf`, because this node's copy of them may still be out of date.
    */
@@ -112,13 +122,13 @@ export class Authorizer {
     return login && this.#users.withPrincipal(login.principal)?.name;
   }
 
-  #refuse({ login, source }: CallerIdentity, request: Request, rights: Rights): Problem {
+  #refuse({ login, source }: CallerIdentity, request: Request, rights: Rights, missing?: string): Problem {
     const user = this.#nameOf(login);
     const who = user === undefined ? "a client" : `the user "${user}"`;
     const problem: Problem = rights.is("user")
       ? {
           status: "ErrPermission",
-          text: `Permission denied: ${who} does not have ${missingRight(request, rights)}`,
+          text: `Permission denied: ${who} does not have ${missing ?? missingRight(request, rights)}`,
         }
       : { status: "ErrUnauthenticated", text: this.#whyNoUser(login) };
     const type = request.type === "query" ? "page" : request.type;

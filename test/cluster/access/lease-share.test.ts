@@ -5,7 +5,7 @@ import { wideLevel } from "../../../src/kv/feature-level.ts";
 import { readerLeasesMax } from "../../../src/kv/state-limits.ts";
 import { quickHash } from "../../support/simulated/quick-passwords.ts";
 import { commandOf, grant, leaseId, TimedReplica } from "../../support/state/timed-replica.ts";
-import { prefix } from "./users-stage.ts";
+import { prefix, transactionOf, UsersStage } from "./users-stage.ts";
 
 test("a user who may write no key gets no lease once half of the limit is in use", () => {
   const replica = new TimedReplica(wideLevel);
@@ -35,4 +35,20 @@ test("a user who may write no key gets no lease once half of the limit is in use
     return replica.apply(command).status;
   };
   expect(["reader", "reader", "writer", "root"].map(grantAs)).toEqual(["OK", "ErrLeaseLimit", "OK", "OK"]);
+});
+
+test("a user who may write no key revokes no lease, also through a follower", async () => {
+  const stage = await new UsersStage().start();
+  const revocation = { type: "revoke", lease: leaseId(1) };
+  const nested = { ifFalse: [{ type: "transaction", transaction: transactionOf([revocation]) }] };
+  await stage.add("reader", ["read", prefix("")]);
+  const [reader, writer] = [
+    await stage.as("reader", stage.follower),
+    await stage.add("writer", ["write", prefix("a")]),
+  ];
+  expect(await stage.run(stage.root, [grant(leaseId(1), 60_000)])).toBe("OK");
+  for (const client of [await stage.add("guest"), reader])
+    for (const parts of [[revocation], nested]) expect(await stage.run(client, parts)).toBe("ErrPermission");
+  expect(await stage.run(writer, [revocation])).toBe("OK");
+  await stage.world.stop();
 });

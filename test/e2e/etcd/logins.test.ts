@@ -126,6 +126,34 @@ test("leases show to the users whom etcd allows it, on this port only", () =>
       expect(await failureOf(app.call(name, { ID, keys: true }))).toBe("etcdserver: permission denied");
   }));
 
+test("a user who may write no key neither lists nor revokes the empty lease of another user", () =>
+  withServer(async (root, cluster) => {
+    using user = new GrpcClient(cluster.etcdAddress(0));
+    await root.enableUsers();
+    await root.call("UserAdd", { name: "guest", password: "pw-guest" });
+    await user.logIn("guest");
+    const { ID } = await root.call("LeaseGrant", { TTL: 1000 });
+    const outcomes = async () => [
+      await failureOf(user.call("LeaseLeases")),
+      await failureOf(user.call("LeaseRevoke", { ID })),
+    ];
+    const permit = (perm) => root.call("RoleGrantPermission", { name: "guest", perm });
+    const denied = "etcdserver: permission denied";
+    expect(await outcomes()).toEqual([denied, denied]);
+    await root.call("RoleAdd", { name: "guest" });
+    await root.call("UserGrantRole", { user: "guest", role: "guest" });
+    await permit({ permType: 0, ...prefix("app") });
+    expect(await outcomes()).toEqual([denied, denied]);
+    // A reader that observes an election opens a session, which is a lease of its own.
+    const own = await user.call("LeaseGrant", { TTL: 1000 });
+    expect((await user.call("LeaseTimeToLive", { ID: own.ID })).grantedTTL).toBe(1000n);
+    // Whoever may read all keys may list the leases on every port.
+    await permit({ permType: 0, key: "\0", rangeEnd: "\0" });
+    expect(await outcomes()).toEqual(["no error", denied]);
+    await permit({ permType: 1, ...prefix("app") });
+    expect(await outcomes()).toEqual(["no error", "no error"]);
+  }));
+
 test("a write through etcd's API has its user in the history, also through a follower", async () => {
   await using cluster = await Cluster.start({ etcd: {}, timings: steadyTimings });
   using etcd = new GrpcClient(cluster.etcdAddress(((await cluster.awaitLeader()) + 1) % 3));
