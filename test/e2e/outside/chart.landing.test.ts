@@ -5,6 +5,7 @@ import { parse, parseAllDocuments } from "yaml";
 import { version } from "../../../package.json";
 import { binary } from "../../support/processes/binary.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { secureMachines } from "../security/secure-machines.ts";
 import { chartOf, installHelm, packChart, parentChart, renderChart, templateOf } from "./artifacts.ts";
 import { outputOf, run } from "./programs.ts";
 import { commitOf, previousRelease, programOf } from "./release-programs.ts";
@@ -208,6 +209,46 @@ test("the hook needs nothing that the release creates, and removes only the char
   );
   const names = ["kvraft-0", "kvraft-14", "kvraft-15", "kvraft-extra", "shop-kvraft-1"];
   expect(names.filter((name) => within.match(`${name}.members.kvraft.svc:5001`))).toEqual(names.slice(0, 2));
+});
+
+test("the hook passes each round of a key rotation, and the rollback of each round", async () => {
+  const { db1 } = await secureMachines();
+  await db1.run("kvraft cert key --dir .; kvraft cert key next --dir .");
+  const runHook = async (keys) => {
+    const clusterKey = keys.map((name) => `/etc/kvraft-secret/${name}`);
+    const { Job } = await renderChart({ image, replicas: 1, config: { clusterKey } });
+    const [{ env }] = Job.spec.template.spec.containers;
+    const { value } = env.find(({ name }) => name === "KVRAFT_CLUSTERKEY");
+    const variables = `KVRAFT_SERVERS=db1:5001 KVRAFT_SECURE=true KVRAFT_CLUSTERKEY='${value.replaceAll("/etc/kvraft-secret", db1.directory)}'`;
+    return db1.run(`${variables} kvraft member sync db1:5001 -e db1:5001 --timeout=30s --yes`);
+  };
+  const rounds = [["cluster.key"], ["cluster.key", "next.key"], ["next.key", "cluster.key"], ["next.key"]];
+  for (const [at, keys] of rounds.entries()) {
+    db1.write("server.yml", `servers: [db1]\nlisten: 0.0.0.0:5001\nsecure: true\nclusterKey: [${keys}]\n`);
+    await db1.start("server.yml");
+    await db1.run("kvraft health -c server.yml --wait 60s");
+    for (const next of rounds.slice(Math.max(0, at - 1), at + 2))
+      expect(await runHook(next), `from ${keys} to ${next}`).toBe("nothing was changed\n");
+    await db1.stop();
+  }
+});
+
+test("the hook mounts the further volumes that hold a cluster key, and no others", async () => {
+  const { Job } = await renderChart({
+    image,
+    config: { clusterKey: "/keys/next.key" },
+    extraVolumes: [
+      { name: "next", secret: { secretName: "next" } },
+      { name: "other", emptyDir: {} },
+    ],
+    extraVolumeMounts: [
+      { name: "next", mountPath: "/keys/" },
+      { name: "other", mountPath: "/key" },
+    ],
+  });
+  const { volumes, containers } = Job.spec.template.spec;
+  for (const list of [volumes, containers[0].volumeMounts])
+    expect(list.map(({ name }) => name)).toEqual(["secret", "next"]);
 });
 
 test("two releases in one namespace share no name, and select only their own pods", async () => {

@@ -8,7 +8,20 @@
 {{- range until 15 }}{{ $endpoints = append $endpoints (printf "%s-%d.%s:5001" $name . $domain) }}{{ end }}
 {{- $isSecure := include "kvraft.isSecure" . }}
 {{- $all := include "kvraft.secrets" . | fromYaml }}
-{{- $secrets := empty $isSecure | ternary (pick $all "tls" "root") (pick $all "secret") -}}
+{{- $secrets := empty $isSecure | ternary (pick $all "tls" "root") (pick $all "secret") }}
+{{- /* The hook has the keys of the new values. Each round of a rotation accepts the first key of the rounds beside it. */}}
+{{- $keys := $isSecure | empty | ternary list (include "kvraft.config" . | fromYaml).clusterKey }}
+{{- if kindIs "string" $keys }}{{ $keys = list $keys }}{{ end }}
+{{- $keyMounts := list }}
+{{- $keyVolumes := list }}
+{{- range $mount := .Values.extraVolumeMounts }}
+  {{- range $keys }}
+    {{- if hasPrefix (print (clean $mount.mountPath) "/") (print . "/") }}
+      {{- $keyMounts = append $keyMounts $mount }}
+      {{- range $.Values.extraVolumes }}{{ if eq .name $mount.name }}{{ $keyVolumes = append $keyVolumes . }}{{ end }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end -}}
 # Removes and reserves members before the StatefulSet gets its new size.
 apiVersion: batch/v1
 kind: Job
@@ -73,7 +86,7 @@ spec:
             {{- /* A command reads the key from the settings of a secure server that lists its endpoints. */}}
             - {name: KVRAFT_SERVERS, value: {{ join "," $endpoints | quote }}}
             - {name: KVRAFT_SECURE, value: "true"}
-            - {name: KVRAFT_CLUSTERKEY, value: /etc/kvraft-secret/cluster.key}
+            - {name: KVRAFT_CLUSTERKEY, value: {{ toJson $keys | quote }}}
             {{- else if .Values.tls.secret }}
             - {name: KVRAFT_CACERT, value: /etc/kvraft-tls/ca.crt}
             {{- /* The running servers may require a certificate although the new values do not. */}}
@@ -95,11 +108,13 @@ spec:
             {{- range $volume, $_ := . }}
             - {name: {{ $volume }}, mountPath: /etc/kvraft-{{ $volume }}, readOnly: true}
             {{- end }}
+            {{- with $keyMounts }}{{ uniq . | toYaml | nindent 12 }}{{ end }}
       # Argo CD runs the hook before the first installation too, when the Secrets may not exist yet.
       volumes:
         {{- range $volume, $secret := . }}
         - name: {{ $volume }}
           secret: {secretName: {{ quote $secret }}, defaultMode: 288, optional: true}
         {{- end }}
+        {{- with $keyVolumes }}{{ uniq . | toYaml | nindent 8 }}{{ end }}
           {{- end }}
 {{- end }}
