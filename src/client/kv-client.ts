@@ -379,7 +379,7 @@ export class KVClient extends KeyClient implements KeySpace {
       "show",
     ]);
     traceMethods(Roles, "roles.", ["add", "delete", "grant", "revoke", "list", "show"]);
-    traceMethods(Auth, "auth.", ["enable", "disable", "status", "login"]);
+    traceMethods(Auth, "auth.", ["enable", "disable", "revokeTokens", "status", "login"]);
     traceMethods(StandbyControl, "standby.", ["plan", "promote", "abort", "detach", "verify"]);
   }
 

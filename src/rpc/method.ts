@@ -51,6 +51,7 @@ export const method = {
   finalizeUpgrade: 61,
   changeOwnPassword: 62,
   memberStatuses: 63,
+  revokeTokens: 64,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

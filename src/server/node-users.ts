@@ -9,6 +9,7 @@ import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { names } from "../offline/layout.ts";
 import { isFresh, type ResetMark } from "../offline/reset-mark.ts";
+import { newId } from "../replica/datadir/ids.ts";
 import type { Replica } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
@@ -66,6 +67,7 @@ export class NodeUsers {
       warn: (line) => replica.log("warn", line),
       checksPeers: () => this.#checksPeers,
       featureLevel: () => machine.featureLevel,
+      newId: () => newId(env),
       tokenLifeMs: config.etcd?.nativeClients ? config.etcd.tokenTtlMs : undefined,
     });
     this.#mark = resetMark;

@@ -105,6 +105,17 @@ export const userCalls = {
     since: "0.16.0",
     isChange: () => true,
   }),
+  /** It needs no feature level, because it proposes only changes that each supported release applies. */
+  revokeTokens: declareCall({
+    ...rules,
+    id: method.revokeTokens,
+    request: codec.nothing,
+    response: codec.nothing,
+    permission: "revoke-tokens",
+    isCheckedLater: true,
+    since: "0.17.0",
+    isChange: () => true,
+  }),
   /** The answer is a `UsersView` as JSON. */
   users: declareCall({
     ...rules,

@@ -62,6 +62,21 @@ const disable = changingCommand(
   () => (client) => client.auth.disable(),
 );
 
+const revokeTokens = changingCommand(
+  {
+    name: "auth revoke-tokens",
+    summary: "Revoke all login tokens of a running secure cluster",
+    usage: "",
+    details: [
+      "Replaces the keys that sign tokens, as is needed after a leak of the cluster key or of a data directory.",
+      "Passwords and URLs stay valid, but any client may have to log in again, and to open its watches again.",
+      "The command needs the role admin and secure: true. A standby has signing keys of its own, so run the command there too.",
+    ].join("\n"),
+    examples: ["kvraft auth revoke-tokens"],
+  },
+  () => (client) => client.auth.revokeTokens(),
+);
+
 const status = showingCommand(
   {
     name: "auth status",
@@ -84,4 +99,4 @@ const status = showingCommand(
     },
 );
 
-export const authCommands: readonly Command[] = [enable, disable, status];
+export const authCommands: readonly Command[] = [enable, disable, revokeTokens, status];

@@ -15,6 +15,7 @@ export const authResetCommand: Command = {
     "The server then disables authentication in the whole cluster, once. That needs a majority of the servers.",
     "Keys, users and roles stay. All tokens are revoked. Until `kvraft auth enable`, every client may do everything.",
     "A secure cluster still requires a login, so there the command only replaces the keys that sign tokens.",
+    "`kvraft auth revoke-tokens` does that without a restart.",
     "",
     "Exit status:",
     "  0  the directory is marked",

@@ -23,6 +23,7 @@ export const destructiveCommands: ReadonlySet<string> = new Set([
   "role revoke",
   "auth disable",
   "auth reset",
+  "auth revoke-tokens",
   "cert revoke",
   "snapshot restore",
 ]);

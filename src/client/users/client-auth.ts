@@ -33,6 +33,16 @@ export class Auth {
     return sendUserChange(this.#core, "disable authentication", { type: "disable" }, options);
   }
 
+  /**
+   * Revokes all tokens of a secure cluster, and replaces the keys that sign them. Passwords stay valid, but any client may
+   * have to log in again. Rejects with `ErrPermission` if the cluster is not secure.
+   */
+  async revokeTokens(options: CallOptions = {}): Promise<void> {
+    const name = "revoke the tokens";
+    checkOptions(name, options, optionsOf.call);
+    await this.#core.calls.ask(name, adminCalls.revokeTokens, undefined, options);
+  }
+
   /** Returns whether authentication is enabled, and which user this client is logged in as. Works without a login. */
   async status(options: CallOptions = {}): Promise<AuthStatus> {
     const { isEnabled, user, checksPeers } = await readUsers(

@@ -10,6 +10,8 @@ export interface Login {
   readonly expiresMs?: number | undefined;
   /** With `expiresMs`: when the key was made that has signed the token. The login ends with that key. */
   readonly keyMadeAtMs?: number | undefined;
+  /** Only for a login by token: the id of the cluster's last reset, or "". The next reset ends the login. */
+  readonly lastReset?: string | undefined;
 }
 
 /**

@@ -26,6 +26,7 @@ const plainRanks = {
   test: "admin",
   "list-users": "admin",
   "hash-password": "admin",
+  "revoke-tokens": "admin",
   "change-members": "admin",
   "transfer-leader": "admin",
   scrub: "admin",

@@ -1,11 +1,28 @@
+import { ServiceError } from "../../api/service-error.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
+import type { UserChange } from "../../kv/users/user-change.ts";
 import { isStale } from "../../rpc/request.ts";
+import type { AsyncCaller } from "../../service/attempts.ts";
 import type { MemberServices } from "../../service/services.ts";
 import { type AdminHandlers, waitingCallBytes } from "./dispatch.ts";
 
 /** Connects each administrative call (api/calls) to its service. */
 export function adminHandlersOf(services: MemberServices, statusJson: () => string): AdminHandlers {
   const { status, members, snapshots, logins, standby } = services;
+  /** Proposes the changes together, so that members usually apply them without a request in between. */
+  const changeAsServer = async (
+    { source, timeoutMs, isGone }: AsyncCaller,
+    changes: readonly UserChange[],
+  ): Promise<undefined> => {
+    const server = { source, timeoutMs, isGone, login: clusterLogin };
+    try {
+      await Promise.all(changes.map((change) => services.db.changeUsers(server, change)));
+    } catch (error) {
+      // ErrUsers is the result of a command, and the reply to an administrative call cannot carry it.
+      if (!(error instanceof ServiceError) || error.status !== "ErrUsers") throw error;
+      throw new ServiceError("ErrPermission", `Permission denied: ${error.message}`);
+    }
+  };
   return {
     isLeader: (_, caller) => caller.answered({ isLeader: status.isLeading, leader: status.leaderAddress }),
     status(wantsLoad, caller) {
@@ -58,12 +75,10 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       ),
     changeOwnPassword: (request, caller) =>
       caller.answerLater(
-        logins.ownPasswordChange(caller, request).then(async (change) => {
-          const { source, timeoutMs, isGone } = caller;
-          await services.db.changeUsers({ source, timeoutMs, isGone, login: clusterLogin }, change);
-          return undefined;
-        }),
+        logins.ownPasswordChange(caller, request).then((change) => changeAsServer(caller, [change])),
       ),
+    revokeTokens: (_, caller) =>
+      caller.answerLater(logins.tokenRevocation(caller).then((changes) => changeAsServer(caller, changes))),
     users: (_, caller) =>
       logins.view(caller, (caller.options & isStale) !== 0, (view) =>
         "status" in view ? caller.failed(view) : caller.answered(JSON.stringify(view)),

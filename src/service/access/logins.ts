@@ -16,7 +16,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { expiredText } from "./authorizer.ts";
 import { interimLogin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
 import type { PasswordAttempt, PasswordChecks } from "./password-checks.ts";
-import { claimsOf, signToken } from "./tokens.ts";
+import { claimsOf, lastResetOf, signToken } from "./tokens.ts";
 import { usersViewOf } from "./users-view.ts";
 
 export interface LoginsOptions {
@@ -29,6 +29,7 @@ export interface LoginsOptions {
   /** Whether servers must prove that they are members, by a cluster key or by certificates. */
   readonly checksPeers: () => boolean;
   readonly featureLevel: () => FeatureLevel;
+  readonly newId: () => string;
   /** The life of a new token on the ports that have no setting for it. */
   readonly tokenLifeMs?: number | undefined;
 }
@@ -145,10 +146,9 @@ export class Logins {
    * no proof, and neither is the older password of a rotation, which may have leaked.
    */
   async ownPasswordChange(caller: CallerIdentity, { present, next }: OwnPassword): Promise<UserChange> {
-    const { service, users, checks, audit } = this.#options;
+    const { users, checks, audit } = this.#options;
     if (next === "") throw new ServiceError("NoKeyValue", "A password must not be empty");
-    if (!(await new Promise<boolean>((resolve) => service.afterBarrier(resolve))))
-      throw new ServiceError(notCurrent.status, notCurrent.text);
+    await this.#catchUp();
     const user = users.userOf(caller.login);
     if (user === undefined || user.hash === "")
       throw new ServiceError("ErrPermission", "Permission denied: the caller is no user with a password");
@@ -166,6 +166,30 @@ export class Logins {
     const hash = await new Promise<string | Problem>((done) => checks.hash(next, host, done));
     if (typeof hash !== "string") throw new ServiceError(hash.status, hash.text);
     return { type: "change-own-password", user: user.name, hash, generation: verdict };
+  }
+
+  /**
+   * Checks the caller's permission, and returns the changes that revoke all tokens. Rejects with a ServiceError. A reset also
+   * disables authentication until the next change, which only a secure server does not obey.
+   */
+  async tokenRevocation(caller: CallerIdentity): Promise<UserChange[]> {
+    const { service, users, newId } = this.#options;
+    await this.#catchUp();
+    const problem = service.authorizer.refusalOf(caller, { type: "revoke-tokens" });
+    if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
+    if (!service.authorizer.isSecure)
+      throw new ServiceError(
+        "ErrPermission",
+        "Cannot revoke the tokens: the cluster is not secure, so that would open it for a moment; give each user a new " +
+          'password, which revokes that user\'s tokens, or see "kvraft help auth reset"',
+      );
+    service.authorizer.record(caller, "revoke-tokens", {});
+    return [{ type: "reset", id: newId() }, ...(users.meta.isEnabled ? [{ type: "enable" } as const] : [])];
+  }
+
+  async #catchUp(): Promise<void> {
+    if (!(await new Promise<boolean>((resolve) => this.#options.service.afterBarrier(resolve))))
+      throw new ServiceError(notCurrent.status, notCurrent.text);
   }
 
   /**
@@ -243,7 +267,7 @@ export class Logins {
     const user = users.userOf(login);
     if (user === undefined)
       return refusal("The user of the token was deleted or has a new password; log in again");
-    return { name: user.name, token: "", lifeMs, login };
+    return { name: user.name, token: "", lifeMs, login: { ...login, lastReset: lastResetOf(users) } };
   }
 }
 

@@ -7,6 +7,7 @@
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Login } from "../../kv/users/login.ts";
 import type { SigningKey } from "../../kv/users/user-rows.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
 
 const claimsBytes = 16;
@@ -41,4 +42,9 @@ export function claimsOf(
     expiresMs: reader.u53(),
     keyMadeAtMs: key.madeAtMs,
   };
+}
+
+/** Returns the value of `Login.lastReset` for a token that is verified now. */
+export function lastResetOf({ meta }: ReadonlyUserTable): string {
+  return meta.resets.at(-1) ?? "";
 }

@@ -268,6 +268,7 @@ const classes = {
     uses: {
       enable: refused("ErrUsers", (auth, _, options) => auth.enable(options)),
       disable: (auth, _, options) => auth.disable(options),
+      revokeTokens: refused("ErrPermission", (auth, _, options) => auth.revokeTokens(options)),
       status: (auth, _, options) => auth.status(options),
       login: (auth, _, options) => auth.login("ada", "a secret", options),
     },

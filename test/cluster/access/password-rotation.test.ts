@@ -119,6 +119,16 @@ test(
   }, 3),
 );
 
+test(
+  "of two simultaneous changes of one's own password, one is refused",
+  withUsers(async ({ as }) => {
+    const results = await Promise.allSettled(
+      ["one secret", "another secret"].map((next) => as(alice).users.changeOwnPassword(alice.password, next)),
+    );
+    expect(results.flatMap(({ reason }) => reason ?? [])).toMatchObject([{ outcome: "refused" }]);
+  }, 3),
+);
+
 test("the row of a user keeps both passwords, and a standby takes it only from level 9 on", () => {
   const hash = `$2b$04$${"a".repeat(53)}`;
   const user = {

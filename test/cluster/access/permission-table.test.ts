@@ -99,6 +99,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   purge: "purge old values from the files, and follow that",
   "list-users": "list all users and roles",
   "hash-password": "hash a new password",
+  "revoke-tokens": "revoke all tokens of a secure cluster",
   "change-own-password": "change one's own password, by giving the present one",
   users: {
     "change users, passwords or roles; enable or disable authentication": { change: { type: "enable" } },

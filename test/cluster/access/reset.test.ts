@@ -2,9 +2,11 @@ import { expect, test } from "bun:test";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import type { Env } from "../../../src/env/env.ts";
 import { usersCommand } from "../../../src/kv/command.ts";
+import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { names } from "../../../src/offline/layout.ts";
 import { writeResetMark } from "../../../src/offline/reset-mark.ts";
+import { ownSource } from "../../../src/service/caller.ts";
 import { UsersStage } from "./users-stage.ts";
 
 const path = `data/${names.authReset}`;
@@ -38,4 +40,21 @@ test("a mark on one follower switches users off on all nodes, once, and only whi
     expect(await restart(toUtf8(text), "is ignored")).toBe("ErrUnauthenticated");
   await stage.as(await stage.tokenOf("root"), follower);
   await world.stop();
+});
+
+test("a reset ends a call that may outlive its token, also if authentication is enabled again at once", async () => {
+  const stage = await new UsersStage(1).start();
+  const { logins, db, authorizer } = stage.world.leader.server.services.member;
+  const token = await stage.tokenOf("root");
+  // This is the login of a watch through etcd's API.
+  const login = {
+    ...(await new Promise((done) => logins.login(token, {}, done))).login,
+    expiresMs: undefined,
+  };
+  expect(authorizer.rightsOf(login).is("user")).toBe(true);
+  const caller = { source: ownSource, login: clusterLogin, timeoutMs: 5000, isGone: false };
+  for (const change of [{ type: "reset", id: "a".repeat(16) }, { type: "enable" }])
+    await stage.world.wait(db.changeUsers(caller, change));
+  expect(authorizer.rightsOf(login).is("user")).toBe(false);
+  await stage.world.stop();
 });

@@ -126,6 +126,11 @@ test("each call and its answer have the recorded bytes", async () => {
   const login = { env: world, user: "root", password: "secret" };
   const root = new KVClient(clientEndsOf([first.address], world), login);
   await record("login", method.login, () => root.auth.login("root", "secret"), /(?<=-> 04726f6f7440).{128}/);
+  // The simulated network has no TLS, so only the authorizer is told that the server is secure.
+  const { authorizer } = first.server!.services.member!;
+  authorizer.isSecure = true;
+  await record("revokeTokens", method.revokeTokens, () => root.auth.revokeTokens());
+  authorizer.isSecure = false;
   await world.wait(root.auth.disable());
 
   const save = async () => Array.fromAsync(await client.snapshot({ fresh: true }));

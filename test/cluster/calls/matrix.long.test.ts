@@ -39,6 +39,7 @@ const requests: [string, number, string, number?][] = [
   ["login, cut", 50, ""],
   ["hashPassword", 51, text("secret")],
   ["changeOwnPassword", 62, text("wrong") + text("next")],
+  ["revokeTokens", 64, ""],
   ["users", 52, ""],
   ["users, stale", 52, "", isStale],
   ["permit", 53, rejoin],

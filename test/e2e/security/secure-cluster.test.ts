@@ -195,6 +195,37 @@ describe.skipIf(!canMakeMachines)("a cluster from init", () => {
     expect(stranger.read("watched")).not.toContain("later");
   }, 120_000);
 
+  test("revokes the tokens of all ports on all members while it runs, if an administrator asks", async () => {
+    const { db1, db2, db3, stranger, servers, copy } = await secureMachines();
+    await db1.run(init);
+    for (const other of [db2, db3]) copy(db1, other, "kvraft.yml", "cluster.key");
+    await Promise.all(servers.map((server) => server.start()));
+    const url = (await db1.run(`kvraft user add shop --prefix shop/ --url ${patiently}`)).trim();
+    const asShop = (words) => stranger.run(`KVRAFT_URL='${url}' kvraft ${words} ${patiently}`);
+    await asShop(`put shop/a ${secret}`);
+    const login = `{"name":"shop","password":"${passwordOf(url)}"}`;
+    const logIn = async () =>
+      JSON.parse(await stranger.run(`curl -ks https://db1:2379/v3/auth/authenticate -d '${login}'`)).token;
+    const acceptances = async (token) => {
+      const answers = await stranger.run(`for host in db1 db2 db3; do
+        curl -ks -H 'authorization: Bearer ${token}' https://$host:8001/v1/kv/shop/a
+        curl -ks -H 'authorization: ${token}' https://$host:2379/v3/kv/range -d '{"key":"${btoa("shop/a")}"}'; done`);
+      return answers.match(new RegExp(`${secret}|${btoa(secret)}`, "g"))?.length ?? 0;
+    };
+    let token = await logIn();
+    expect(await asShop("auth revoke-tokens")).toContain('"shop" does not have the role admin');
+    for (const server of servers) {
+      expect(await acceptances(token)).toBe(6);
+      expect(await server.run(`kvraft auth revoke-tokens -o json ${patiently}`)).toBe('{"ok":true}\n');
+      // A read makes each member apply the revocation.
+      for (const host of ["db1", "db2", "db3"])
+        expect(await asShop(`get shop/a -e ${host}`)).toBe(`${secret}\n`);
+      expect(await acceptances(token)).toBe(0);
+      token = await logIn();
+    }
+    expect(await whatStrangerGets(stranger)).toEqual([]);
+  }, 180_000);
+
   test("shows the operator's own certificate to clients, and needs no second port for that", async () => {
     const { db1, db2, db3, stranger, servers, copy } = await secureMachines();
     await db1.run(`${init}; kvraft cert ca --dir .; kvraft cert server db1 db2 db3 --dir .

@@ -54,6 +54,7 @@ const commands = [
     "user list",
     "user add thief --url",
     "auth disable",
+    "auth revoke-tokens",
     "form",
   ],
   ...["lock l -- true", "history secret", "export -"],
