@@ -7,7 +7,7 @@ import { urlAdvice } from "../../lib/advice.ts";
 import type { CallerIdentity } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
-import { interimLogin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
+import { interimLogin, isKeyHolderOnlyAdmin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
 import { missingRight } from "./missing-right.ts";
 import { lastResetOf } from "./tokens.ts";
 
@@ -141,11 +141,17 @@ export class Authorizer {
   #whyNoUser(login: Login | undefined): string {
     if (login === undefined && this.isSecure)
       return `The cluster serves only its users; log in, or ${urlAdvice}`;
+    if (login === undefined && isKeyHolderOnlyAdmin(this.#users)) return noAdminText;
     if (login === undefined)
       return "The cluster serves only its users; log in with a name and a password, or with a certificate";
     if (this.#hasExpired(login)) return expiredText;
     return "The login has ended, because the user was deleted or has a new password; log in again";
   }
 }
+
+const noAdminText =
+  "The cluster serves only its users, and its only administrator is the holder of the cluster key, who can log in only " +
+  'to a secure server; log in as another user. To get an administrator, start the servers with "secure: true" and add ' +
+  'one, or disable authentication with "kvraft auth reset"';
 
 export const expiredText = "The token has expired; log in again";

@@ -27,10 +27,22 @@ export function keyHolderUserOf(users: ReadonlyUserTable): StoredUser | undefine
   return nextSecuringChange(users) === undefined ? users.byName.get(keyHolderName) : undefined;
 }
 
+/** Whether a cluster that was secure has no administrator besides the key's holder. */
+export function isKeyHolderOnlyAdmin(users: ReadonlyUserTable): boolean {
+  const holder = keyHolderUserOf(users);
+  if (holder === undefined) return false;
+  for (const user of users.byName.values())
+    if (user !== holder && user.roles.includes(adminRole)) return false;
+  return true;
+}
+
 /** Returns why a secure server refuses a client's change, or undefined if the change leaves the holder as it is. */
 export function securingProblemOf(change: UserChange): string | undefined {
   if (change.type === "disable")
-    return 'a secure cluster always requires a login; to open it, start all servers with "secure: false" first';
+    return (
+      "a secure cluster always requires a login; to open it, add an administrator with a password, restart all " +
+      'servers with "secure: false" and without certificateHosts, and disable authentication as that administrator'
+    );
   if (!("user" in change) || change.user !== keyHolderName) return undefined;
   return `the user "${keyHolderName}" stands for the holder of the cluster key, and cannot be changed; add another user`;
 }

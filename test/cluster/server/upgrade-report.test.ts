@@ -27,3 +27,14 @@ test("a member names exactly the given settings that the oldest release of its l
     expect(newSettingsOf(`tracing: ${section}`)).toEqual(["tracing"]);
   expect(newSettingsOf("backup: {to: backups}")).toEqual([]);
 });
+
+test("the manual's rollback to 0.15.0 removes each setting that 0.16.0 has added", async () => {
+  const [step] = /^\d\. Remove `secure`.*?from each configuration/m.exec(
+    await Bun.file("docs/reference/upgrades.md").text(),
+  );
+  const addedIn = (rows, prefix = "") =>
+    Object.entries(rows).flatMap(([key, { since, keys = {} }]) =>
+      since === "0.16.0" ? prefix + key : addedIn(keys, `${prefix}${key}.`),
+    );
+  expect(step.match(/(?<=`)[\w.]+(?=`)/g).sort()).toEqual(addedIn(serverSettings).sort());
+});

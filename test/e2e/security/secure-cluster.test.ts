@@ -226,6 +226,33 @@ describe.skipIf(!canMakeMachines)("a cluster from init", () => {
     expect(await whatStrangerGets(stranger)).toEqual([]);
   }, 180_000);
 
+  test("is opened by the steps that its refusals name, also if no administrator was added in time", async () => {
+    const { db1 } = await secureMachines();
+    const restartWith = async (settings) => {
+      await db1.stop();
+      db1.write("kvraft.yml", alone(settings));
+      await db1.start();
+    };
+    db1.write("kvraft.yml", alone(secure));
+    await db1.run(newKey);
+    await db1.start();
+    const disable = `kvraft auth disable ${patiently}`;
+    expect(await db1.run(disable)).toMatch(/add an administrator with a password.*certificateHosts/);
+    await restartWith("secure: false\n");
+    expect(await db1.run(disable)).toMatch(
+      /only administrator is the holder.*"secure: true".*kvraft auth reset/,
+    );
+    await restartWith(secure);
+    await db1.run(`echo pw | kvraft user add root ${patiently}; kvraft user grant root admin`);
+    await restartWith("secure: false\n");
+    expect(await db1.run(disable)).toContain("log in with a name and a password");
+    const asRoot = "KVRAFT_USER=root KVRAFT_PASSWORD=pw";
+    expect(await db1.run(`${asRoot} kvraft auth revoke-tokens ${patiently}; echo $?`)).toMatch(
+      /not secure.*\n4\n$/s,
+    );
+    expect(await db1.run(`${asRoot} ${disable}; kvraft put a 1`)).toBe("OK\nOK\n");
+  }, 120_000);
+
   test("shows the operator's own certificate to clients, and needs no second port for that", async () => {
     const { db1, db2, db3, stranger, servers, copy } = await secureMachines();
     await db1.run(`${init}; kvraft cert ca --dir .; kvraft cert server db1 db2 db3 --dir .
