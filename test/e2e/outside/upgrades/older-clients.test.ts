@@ -73,6 +73,7 @@ const steps = [
   ["role delete shop", "OK"],
   ["user add root", "OK", "first-secret\n"],
   ["user password root", "OK", "long-secret\n"],
+  ["user rotate root", "kvraft://root:"],
   ["user grant root admin", "OK"],
   ["user list", "root"],
   ["user show root", "admin"],
