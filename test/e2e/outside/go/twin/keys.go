@@ -246,12 +246,14 @@ func (t *twin) leaseRequest() {
 			t.call("Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: 99}, &pb.LeaseRevokeResponse{})
 		})
 	case dice < 12:
-		t.call("Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: pick(t, 0, t.leaseId(), t.leaseId())}, &pb.LeaseRevokeResponse{})
+		t.asWriter(func() {
+			t.call("Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: pick(t, 0, t.leaseId(), t.leaseId())}, &pb.LeaseRevokeResponse{})
+		})
 	case dice < 16:
 		request := &pb.LeaseTimeToLiveRequest{ID: pick(t, 0, t.leaseId(), t.leaseId()), Keys: t.chance(2)}
 		t.call("Lease/LeaseTimeToLive", request, &pb.LeaseTimeToLiveResponse{})
 	case dice < 17:
-		t.call("Lease/LeaseLeases", &pb.LeaseLeasesRequest{}, &pb.LeaseLeasesResponse{})
+		t.asWriter(func() { t.call("Lease/LeaseLeases", &pb.LeaseLeasesRequest{}, &pb.LeaseLeasesResponse{}) })
 	default:
 		t.as("root", t.keepAlive)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -62,6 +63,23 @@ func (t *twin) userRequest() {
 	}
 	t.user = caller
 	t.changeMember()
+}
+
+// Lets root stand in for a user who may write no key, because only etcd lets such a user revoke and list empty leases.
+func (t *twin) asWriter(run func()) {
+	user, etcd := t.user, t.sides[0]
+	t.as("root", func() {
+		auth := pb.NewAuthClient(etcd.member)
+		account, err := auth.UserGet(t.contextOf(etcd), &pb.AuthUserGetRequest{Name: user})
+		mayWrite := func(name string) bool {
+			role, _ := auth.RoleGet(t.contextOf(etcd), &pb.AuthRoleGetRequest{Role: name})
+			return slices.ContainsFunc(role.GetPerm(), func(each *authpb.Permission) bool { return each.PermType != authpb.Permission_READ })
+		}
+		if !t.usersOn || err != nil || slices.ContainsFunc(account.Roles, mayWrite) {
+			t.user = user
+		}
+		run()
+	})
 }
 
 // Each range has a start of its own, because etcd leaves the order of permissions with one start open.
