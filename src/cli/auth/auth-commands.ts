@@ -70,7 +70,7 @@ const revokeTokens = changingCommand(
     details: [
       "Replaces the keys that sign tokens, as is needed after a leak of the cluster key or of a data directory.",
       "Passwords and URLs stay valid, but any client may have to log in again, and to open its watches again.",
-      "The command needs the role admin and secure: true. A standby has signing keys of its own, so run the command there too.",
+      "The command needs the role admin and secure: true. A standby has its own signing keys, so run it there too.",
     ].join("\n"),
     examples: ["kvraft auth revoke-tokens"],
   },

@@ -14,6 +14,7 @@ export const authResetCommand: Command = {
     "Stop one server, run this command on its data directory (dataDir), and start the server within an hour.",
     "The server then disables authentication in the whole cluster, once. That needs a majority of the servers.",
     "Keys, users and roles stay. All tokens are revoked. Until `kvraft auth enable`, every client may do everything.",
+    "",
     "A secure cluster still requires a login, so there the command only replaces the keys that sign tokens.",
     "`kvraft auth revoke-tokens` does that without a restart.",
     "",

@@ -60,7 +60,7 @@ export function refusalTextsOf(change: UserChange): Readonly<Record<UserRefusal,
     passwordChanged: `the password of "${user}" was changed meanwhile`,
     noPassword: `a rotation needs two passwords; give "${user}" a first one with "kvraft user password"`,
     noRotation: `the user "${user}" has only one password, so there is no rotation to finish`,
-    rotationConflict: `another client has changed or rotated the password of "${user}" meanwhile; use that client's password, or try again`,
+    rotationConflict: `another client has changed the password of "${user}" meanwhile; use that password, or try again`,
     noUser: `the user "${user}" does not exist; see "kvraft user list"`,
     noRole: `the role "${role}" does not exist; see "kvraft role list"`,
   };

@@ -63,8 +63,8 @@ export class Authorizer {
   }
 
   /**
-   * Refuses a user who may write no key. A lease is protected by its keys, so `isPermitted` leaves an empty one open to every
-   * user. It cannot have this rule, because it also decides the results of the entries that are in the log already.
+   * Refuses a user who may write no key. A lease is protected by its keys, so `isPermitted` leaves an empty one open to
+   * every user. It cannot have this rule, because it also decides the results of entries that are in the log already.
    */
   readerRefusalOf(caller: CallerIdentity, request: Request, action: string): Problem | undefined {
     const rights = this.rightsOf(caller.login);

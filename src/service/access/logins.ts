@@ -169,8 +169,8 @@ export class Logins {
   }
 
   /**
-   * Checks the caller's permission, and returns the changes that revoke all tokens. Rejects with a ServiceError. A reset also
-   * disables authentication until the next change, which only a secure server does not obey.
+   * Checks the caller's permission, and returns the changes that revoke all tokens. Rejects with a ServiceError. A reset
+   * also disables authentication until the next change, which only a secure server does not obey.
    */
   async tokenRevocation(caller: CallerIdentity): Promise<UserChange[]> {
     const { service, users, newId } = this.#options;

@@ -9,5 +9,5 @@ test("the texts of refused changes of users are replicated state, so they stay, 
   const { passwordChanged, noPassword, noRotation, ...ofLevel8 } = ofLevel9;
   expect(Bun.hash.crc32(JSON.stringify(ofLevel8))).toMatchInlineSnapshot(`2343833085`);
   expect(Bun.hash.crc32(JSON.stringify(ofLevel9))).toMatchInlineSnapshot(`3087413257`);
-  expect(Bun.hash.crc32(JSON.stringify(texts))).toMatchInlineSnapshot(`275972635`);
+  expect(Bun.hash.crc32(JSON.stringify(texts))).toMatchInlineSnapshot(`3282626509`);
 });
