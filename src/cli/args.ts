@@ -26,6 +26,7 @@ export const globalFlags = [
     name: "timeout",
     value: "DURATION",
     summary: "the longest time for one request (default: as configured, or 5s)",
+    isOverridable: true,
   },
   {
     name: "user",
@@ -33,7 +34,13 @@ export const globalFlags = [
     summary: "log in; the password is typed, or in KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE",
   },
   ...tlsFlags,
-  { name: "output", short: "o", value: "plain|json", summary: "the format of results (default: plain)" },
+  {
+    name: "output",
+    short: "o",
+    value: "plain|json",
+    summary: "the format of results (default: plain)",
+    isOverridable: true,
+  },
   { name: "json", summary: "the same as -o json" },
   { name: "hex", summary: "read and print keys and values as hexadecimal digits" },
   { name: "base64", summary: "read and print keys and values as base64 digits" },
@@ -91,6 +98,7 @@ export function parseCommandLine<Command extends Syntax>(
   if (command?.takesBytes !== true) for (const text of positionals) checkText(text, command);
   const values = new Map(given.map(({ name, value }) => [name, value ?? true] as const));
   if (values.has("help")) return { kind: "help", topic };
+  for (const flag of known) checkUses(flag, given, command);
   const settings = settingsOf(values);
   if (values.has("version")) return { kind: "version", settings };
   if (command === undefined) return { kind: "nothing" };
@@ -361,6 +369,18 @@ function checkFlag(
   if (flag.value === undefined && flag.optionalValue === undefined && given.isInline)
     throw usageError(`${given.raw} takes no value, found ${JSON.stringify(given.value)}`, command);
   if (given.value !== undefined && flag.takesBytes !== true) checkText(given.value, command);
+}
+
+/** Throws a UsageError if a value of `flag` is empty or would be dropped. It quotes none, as one may hold a password. */
+function checkUses(flag: Flag, given: readonly GivenFlag[], command: Syntax | undefined): void {
+  const values = new Set(given.filter(({ name }) => name === flag.name).map(({ value }) => value));
+  if (values.has("") && !flag.takesBytes && !flag.mayBeEmpty)
+    throw usageError(`--${flag.name} is empty; give it a value, or leave it out`, command);
+  if (values.size <= 1 || flag.isRepeatable || flag.isOverridable) return;
+  const remedy = flag.value?.endsWith(",...")
+    ? "give it once, with commas between the values"
+    : "give it once";
+  throw usageError(`--${flag.name} is given with ${values.size} different values; ${remedy}`, command);
 }
 
 /**

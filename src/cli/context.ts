@@ -150,8 +150,12 @@ export interface Flag<Name extends string = string> {
   readonly takesBytes?: true;
   /** Whether everything after this flag is a program to run and its arguments, as with `watch --exec`. */
   readonly takesProgram?: true;
-  /** Whether each use of the flag counts. Otherwise the last one does. */
+  /** Whether an empty text has a meaning. Otherwise it is refused, as it is most often a variable that was not set. */
+  readonly mayBeEmpty?: true;
+  /** Whether each use of the flag counts. Otherwise a second use with another value is refused. */
   readonly isRepeatable?: true;
+  /** Whether a later use replaces an earlier one, as after an alias. Only for a flag that chooses nothing to act on. */
+  readonly isOverridable?: true;
   /** Help does not show this flag. It is for programs that start kvraft, such as `kvraft dev`, and not for people. */
   readonly isHidden?: true;
 }

@@ -23,7 +23,7 @@ export const benchFlags = [
   { name: "distribution", value: "NAME", summary: "uniform, zipf or sequential keys (default uniform)" },
   { name: "scan-keys", value: "N", summary: "a scan reads N records (default 100)" },
   { name: "rate", value: "N", summary: "send N requests a second, instead of as many as possible" },
-  { name: "prefix", value: "P", summary: "all keys begin with P (default kvraft-bench/)" },
+  { name: "prefix", value: "P", summary: "all keys begin with P (default kvraft-bench/)", mayBeEmpty: true },
 ] as const satisfies readonly Flag[];
 type FlagName = (typeof benchFlags)[number]["name"];
 

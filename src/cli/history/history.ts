@@ -7,7 +7,14 @@ import { jsonField, originJson, versionJson } from "../../protocols/json/records
 import { defineCommand } from "../args.ts";
 import type { Call, Client, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { limitFlag, numberFlag, prefixFlag, rangeOptions, revisionFlag } from "../kv/range-flags.ts";
+import {
+  bytesFlag,
+  limitFlag,
+  numberFlag,
+  prefixFlag,
+  rangeOptions,
+  revisionFlag,
+} from "../kv/range-flags.ts";
 import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
@@ -60,7 +67,7 @@ export const historyCommand = defineCommand({
     "kvraft history --prefix app/ --long --since '10 minutes ago'",
   ],
   run: async (context, call): Promise<number> => {
-    const { key, isPrefix, range: keys } = keyOrPrefixOf(call, historyCommand);
+    const { key, isPrefix, range: keys } = keyOrPrefixOf(call, bytesFlag(call, "prefix"), historyCommand);
     const limit = numberFlag(call, "limit", historyCommand);
     const revision = numberFlag(call, "revision", historyCommand);
     const moment = momentFlag(call, "since", historyCommand);

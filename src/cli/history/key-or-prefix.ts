@@ -2,15 +2,15 @@ import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../../kv/key-range.ts"
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command } from "../context.ts";
-import { bytesFlag } from "../kv/range-flags.ts";
 import { decodeArgument } from "../output/output.ts";
 
-/** Reads the keys of a command that takes either one key or --prefix. */
+/** Returns the keys of a command that takes either one key or a prefix. */
 export function keyOrPrefixOf(
-  call: Call<"prefix">,
+  call: Call,
+  prefix: Bytes | undefined,
   command: Command,
 ): { readonly key: Bytes; readonly isPrefix: boolean; readonly range: KeyRange } {
-  const [[text], prefix] = [call.positionals, bytesFlag(call, "prefix")];
+  const [text] = call.positionals;
   if ((text === undefined) === (prefix === undefined))
     throw usageError(`${command.name} needs either a key or --prefix P`, command);
   if (prefix !== undefined) return { key: prefix, isPrefix: true, range: rangeOfPrefix(prefix) };

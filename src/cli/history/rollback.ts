@@ -13,7 +13,7 @@ import { withoutControls } from "../../lib/text.ts";
 import { rollbackJson } from "../../protocols/json/rollback.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { CallOf, Client, Context } from "../context.ts";
-import { prefixFlag, rangeOptions } from "../kv/range-flags.ts";
+import { allFlag, prefixFlag, prefixOrAll, rangeOptions } from "../kv/range-flags.ts";
 import { tellWarning } from "../output/messages.ts";
 import type { WantedBackup } from "../snapshot/with-backup.ts";
 import { withClient } from "../with-client.ts";
@@ -26,13 +26,14 @@ import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./r
 export const rollbackCommand = defineCommand({
   name: "rollback",
   summary: "Put keys back as they were",
-  usage: "(<key> | --prefix P) --to POINT",
+  usage: "(<key> | --prefix P | --all) --to POINT",
   argumentsMin: 0,
   argumentsMax: 1,
   takesBytes: true,
   keyArguments: 1,
   flags: [
     prefixFlag,
+    allFlag,
     {
       name: "to",
       value: "POINT",
@@ -67,7 +68,7 @@ export const rollbackCommand = defineCommand({
     "kvraft rollback --prefix user/ --backup backups --to '2 days ago' --only-deleted",
   ],
   run: async (context, call): Promise<number> => {
-    const { key, range } = keyOrPrefixOf(call, rollbackCommand);
+    const { key, range } = keyOrPrefixOf(call, prefixOrAll(call, rollbackCommand), rollbackCommand);
     const source = wantedBackupOf(context, call, rollbackCommand) ?? momentFlag(call, "to", rollbackCommand);
     if (source === undefined)
       throw usageError(

@@ -4,7 +4,7 @@ import { rangeWithin } from "../../kv/key-range.ts";
 import { abridged } from "../../lib/text.ts";
 import { undoJson } from "../../protocols/json/rollback.ts";
 import { defineCommand, usageError } from "../args.ts";
-import { bytesFlag, prefixFlag, rangeOptions, wholeNumber } from "../kv/range-flags.ts";
+import { allFlag, prefixFlag, prefixOrAll, rangeOptions, wholeNumber } from "../kv/range-flags.ts";
 import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
 import { checkCanConfirm, confirmationFlags, takeBack } from "./revert.ts";
@@ -18,6 +18,7 @@ export const undoCommand = defineCommand({
   argumentsMax: Number.POSITIVE_INFINITY,
   flags: [
     { ...prefixFlag, summary: "only the keys that begin with P" },
+    { ...allFlag, summary: "all keys of the revisions, as without --prefix" },
     { name: "partial", summary: "if some keys have changed since or are skipped, take back the others" },
     ...confirmationFlags,
   ],
@@ -47,20 +48,22 @@ export const undoCommand = defineCommand({
         undoCommand,
       );
     });
-    const prefix = bytesFlag(call, "prefix");
+    const prefix = prefixOrAll(call, undoCommand);
     const isPartial = call.flags.has("partial");
     checkCanConfirm(context, call, undoCommand);
     return withClient(context, call.settings, async (client) => {
       const plan = await namingBackups(
         planUndo(client, { range: rangeOptions(rangeWithin(prefix)), revisions, isPartial }),
       ).catch((error: unknown) => {
-        if (prefix === undefined && hasCode(error, "ErrPermission"))
+        if (!prefix?.length && hasCode(error, "ErrPermission"))
           (error as Error).message += "; give --prefix with your own keys";
         throw error;
       });
       const named = `revision${plan.revisions.length > 1 ? "s" : ""} ${abridged(plan.revisions.join(", "), 200)}`;
       if (plan.keys.length === 0)
-        context.stderr.write(`kvraft: no key${prefix ? " of the prefix" : ""} was changed by ${named}\n`);
+        context.stderr.write(
+          `kvraft: no key${prefix?.length ? " of the prefix" : ""} was changed by ${named}\n`,
+        );
       return takeBack(context, call, {
         verbs: { question: "Undo", would: "would undo", did: "undid" },
         way: `of ${named}`,

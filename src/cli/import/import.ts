@@ -82,6 +82,7 @@ export const importCommand = defineCommand({
       value: "NAME",
       isRepeatable: true,
       summary: "leave out this field or column of each record; may be repeated",
+      mayBeEmpty: true,
     },
     {
       name: "allow",

@@ -53,6 +53,7 @@ export const initCommand = defineCommand({
       name: "servers",
       value: "HOST[:PORT],...",
       summary: "all servers of the cluster (default: 127.0.0.1; default port: 5001)",
+      isRepeatable: true,
     },
     {
       name: "me",
@@ -200,11 +201,11 @@ function freshKeyPathOf(path: string): string {
 async function answerTo<Answer>(
   question: Question<Answer>,
   context: Context,
-  { flags }: InitCall,
+  { flags, repeated }: InitCall,
 ): Promise<Answer> {
   const { flag, text, proposal, wanted } = question;
   const mayAsk = context.stdin.isTerminal && !flags.has("yes") && !flags.has(flag);
-  let given = flags.get(flag)?.toString() ?? proposal;
+  let given = [...new Set(repeated?.get(flag))].join(",") || (flags.get(flag)?.toString() ?? proposal);
   for (let attempt = 1; ; attempt++) {
     if (mayAsk) {
       context.stderr.write(attempt === 1 ? `${text}\n` : `The answer must be ${wanted}.\n`);

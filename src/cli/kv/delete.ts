@@ -9,28 +9,29 @@ import { hintAtSemicolon, tellError, tellProblem } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
-import { bytesFlag, numberFlag, prefixFlag } from "./range-flags.ts";
+import { allFlag, numberFlag, prefixFlag, prefixOrAll } from "./range-flags.ts";
 
 export const deleteCommand = defineCommand({
   name: "delete",
   aliases: ["del", "rm"],
   foreignNames: ["remove", "unlink", "erase", "drop", "flushall", "flushdb", "truncate"],
   summary: "Remove keys",
-  usage: "<key>... | --prefix P",
+  usage: "<key>... | --prefix P | --all",
   argumentsMin: 0,
   argumentsMax: Number.POSITIVE_INFINITY,
   takesBytes: true,
   keyArguments: Number.POSITIVE_INFINITY,
   flags: [
     { ...prefixFlag, summary: "remove all keys that begin with P" },
+    { ...allFlag, summary: "remove all keys" },
     { name: "if-revision", value: "N", summary: "remove the key only if it was last changed at revision N" },
     { name: "yes", summary: "do not ask before keys are removed" },
   ],
   details: [
     "Prints how many keys existed and were removed. A missing key is not an error.",
     "",
-    "At a terminal, --prefix tells the number of keys and asks first. --yes answers the question. An empty prefix means all",
-    "keys, and always needs --yes. Up to 10,000 keys disappear at the same moment, and more in several steps.",
+    "At a terminal, --prefix tells the number of keys and asks first. --yes answers the question. An empty prefix is",
+    "refused, and --all always needs --yes. Up to 10,000 keys disappear at the same moment, and more in several steps.",
     "",
     "Several keys are removed one after the other. When a request fails after some keys were deleted, stderr tells how",
     "many, and the exit status is 5.",
@@ -45,16 +46,16 @@ export const deleteCommand = defineCommand({
   ],
   run: async (context, call): Promise<number> => {
     const { positionals, settings } = call;
-    const prefix = bytesFlag(call, "prefix");
+    const prefix = prefixOrAll(call, deleteCommand);
     if (positionals.length === 0 && prefix === undefined)
       throw usageError("delete needs a key, or --prefix P", deleteCommand);
     if (positionals.length > 0 && prefix !== undefined)
-      throw usageError("delete found a key and --prefix; give only one of them", deleteCommand);
-    if (prefix?.length === 0 && !call.flags.has("yes"))
       throw usageError(
-        "--prefix is empty, which means all keys; add --yes to delete them all",
+        `delete found a key and --${prefix.length > 0 ? "prefix" : "all"}; give only one of them`,
         deleteCommand,
       );
+    if (prefix?.length === 0 && !call.flags.has("yes"))
+      throw usageError("--all deletes all keys; add --yes to confirm that", deleteCommand);
     const keys = positionals.map((text) => decodeArgument(text, settings.encoding, "key"));
     const revision = numberFlag(call, "if-revision", deleteCommand);
     if (revision !== undefined && keys.length !== 1)

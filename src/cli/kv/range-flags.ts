@@ -1,6 +1,6 @@
 import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
-import { parsedFlag, usageError } from "../args.ts";
+import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { parsedFlag, type UsageError, usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { decodeArgument } from "../output/output.ts";
 
@@ -10,6 +10,7 @@ export const prefixFlag = {
   summary: "all keys that begin with P",
   takesBytes: true,
 } as const satisfies Flag;
+export const allFlag = { name: "all", summary: "all keys" } as const satisfies Flag;
 /** The flags that choose a range of keys. */
 export const rangeFlags = [
   prefixFlag,
@@ -28,6 +29,23 @@ export const revisionFlag = {
 export function bytesFlag<Name extends string>(call: Call<Name>, name: NoInfer<Name>): Bytes | undefined {
   const text = call.flags.get(name);
   return typeof text === "string" ? decodeArgument(text, call.settings.encoding, name) : undefined;
+}
+
+/**
+ * Returns the prefix of the keys that a command changes or grants. It is empty for --all, and undefined without either
+ * flag. Throws a UsageError for an empty --prefix.
+ */
+export function prefixOrAll(call: Call<"prefix" | "all">, command: Syntax): Bytes | undefined {
+  const prefix = bytesFlag(call, "prefix");
+  if (prefix?.length === 0) throw emptyBoundError("prefix", command);
+  if (!call.flags.has("all")) return prefix;
+  if (prefix === undefined) return emptyBytes;
+  throw usageError(`${command.name} found --all and --prefix; give only one of them`, command);
+}
+
+/** An empty prefix or start covers all keys, but is most often a variable that was not set. */
+export function emptyBoundError(name: "prefix" | "start", command: Syntax): UsageError {
+  return usageError(`--${name} is empty, which would mean all keys; if you mean that, write --all`, command);
 }
 
 /**

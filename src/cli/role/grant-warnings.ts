@@ -12,6 +12,7 @@ import type { Client, Context, Settings } from "../context.ts";
 import { tellWarning } from "../output/messages.ts";
 import { pastedWords } from "../output/pasted-words.ts";
 import { quoteWord } from "../prompt/quoting.ts";
+import { coversAllKeys } from "./permission-words.ts";
 
 const star = "*".charCodeAt(0);
 /** A key that begins with a dash would be taken for a flag. */
@@ -61,6 +62,7 @@ function revokeCommand(
 }
 
 function argumentsOf(permission: RolePermission): (string | Bytes)[] {
+  if (coversAllKeys(permission)) return ["--all"];
   if ("key" in permission) return [permission.key];
   if ("prefix" in permission) return ["--prefix", permission.prefix];
   const { start, end } = permission;
@@ -76,7 +78,8 @@ function narrowKeysWarning(
   const covered = `the grant covers only the ${words("key" in granted ? "key" : "prefix", given)}`;
   if (given.at(-1) === star) {
     const stem = given.subarray(0, given.findLastIndex((byte) => byte !== star) + 1);
-    return `${covered}, because * is no wildcard; to cover all keys that begin alike, grant ${words("--prefix", stem)}`;
+    const wider = words(...argumentsOf({ access: granted.access, prefix: stem }));
+    return `${covered}, because * is no wildcard; to cover all keys that begin alike, grant ${wider}`;
   }
   if ("key" in granted && defaultKeySeparators.includes(String.fromCharCode(given.at(-1) ?? 0)))
     return `${covered} itself; for the keys below it, grant ${words("--prefix", given)}`;

@@ -2,11 +2,11 @@
 
 import type { Role, RolePermission } from "../../client/kv-client.ts";
 import { accesses } from "../../kv/users/user-change.ts";
-import { type Bytes, compareBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { roleJson } from "../../protocols/json/records.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Settings, Syntax } from "../context.ts";
-import { bytesFlag, prefixFlag } from "../kv/range-flags.ts";
+import { allFlag, bytesFlag, prefixFlag } from "../kv/range-flags.ts";
 import { decodeArgument, encodeText, jsonLine } from "../output/output.ts";
 import { isShownAsText, quoteWord } from "../prompt/quoting.ts";
 
@@ -14,11 +14,12 @@ export const permissionFlags = [
   prefixFlag,
   { name: "range", summary: "followed by START END: the keys from START up to but not including END" },
   { name: "start", value: "KEY", summary: "this key and all keys after it", takesBytes: true },
+  allFlag,
 ] as const satisfies readonly Flag[];
 
 /** Parses the arguments after the role name, such as `read --prefix P`. Throws a UsageError if they are invalid. */
 export function permissionArgument(
-  call: Call<"prefix" | "range" | "start">,
+  call: Call<"prefix" | "range" | "start" | "all">,
   command: Syntax,
 ): RolePermission {
   const [, word = "", ...rest] = call.positionals;
@@ -29,18 +30,24 @@ export function permissionArgument(
   const keysWanted = flags.has("range") ? 2 : 1 - flags.size;
   if (flags.size > 1 || rest.length !== keysWanted)
     throw usageError(
-      `${command.name} needs exactly one of: KEY, --prefix P, --range START END, --start KEY`,
+      `${command.name} needs exactly one of: KEY, --prefix P, --range START END, --start KEY, --all`,
       command,
     );
   const [key, end] = rest.map((text) => decodeArgument(text, settings.encoding, "key"));
   if (key === undefined) {
-    const prefix = bytesFlag(call, "prefix");
+    const prefix = flags.has("all") ? emptyBytes : bytesFlag(call, "prefix");
     return prefix === undefined ? { access, start: bytesFlag(call, "start")! } : { access, prefix };
   }
   if (end === undefined) return { access, key };
   if (compareBytes(key, end) < 0) return { access, start: key, end };
   const [from, to] = rest.map((text) => JSON.stringify(text));
   throw usageError(`The range from ${from} to ${to} has no keys; wanted a START before the END`, command);
+}
+
+export function coversAllKeys(permission: RolePermission): boolean {
+  if ("key" in permission) return false;
+  if ("prefix" in permission) return permission.prefix.length === 0;
+  return permission.start.length === 0 && permission.end === undefined;
 }
 
 export function permissionLines({ permissions }: Role, { encoding }: Settings): string[] {
@@ -51,6 +58,7 @@ export function permissionLines({ permissions }: Role, { encoding }: Settings): 
     return (hasDash ? "-- " : "") + keys.map(word).join(" ");
   };
   const keysOf = (permission: RolePermission) => {
+    if (coversAllKeys(permission)) return "--all";
     if ("key" in permission) return words(permission.key);
     if ("prefix" in permission) return `--prefix ${word(permission.prefix)}`;
     const { start, end } = permission;

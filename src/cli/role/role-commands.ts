@@ -2,8 +2,15 @@ import { withoutControls } from "../../lib/text.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
 import { nameArgument } from "../auth/login-options.ts";
 import type { Command } from "../context.ts";
+import { emptyBoundError } from "../kv/range-flags.ts";
 import { warnOfGrant } from "./grant-warnings.ts";
-import { permissionArgument, permissionFlags, permissionLines, roleJsonLine } from "./permission-words.ts";
+import {
+  coversAllKeys,
+  permissionArgument,
+  permissionFlags,
+  permissionLines,
+  roleJsonLine,
+} from "./permission-words.ts";
 
 const add = commandOnRole("add", {
   foreignNames: ["role create"],
@@ -62,7 +69,7 @@ const show = showingCommand(
 const grant = commandOnPermission("grant", {
   summary: "Let a role read or write keys",
   details:
-    'Give one key, a prefix or a range. --prefix "" means all keys. The right to write does not include reading.\n' +
+    "Give one key, a prefix, a range or --all. The right to write does not include reading.\n" +
     "There are no wildcards. A grant only adds: to make keys read-only, revoke write.",
 });
 
@@ -102,6 +109,8 @@ function commandOnPermission(verb: "grant" | "revoke", texts: Texts): Command {
     (call, context, command) => {
       const role = nameArgument("role", call.positionals[0]);
       const permission = permissionArgument(call, command);
+      if (verb === "grant" && coversAllKeys(permission) && !call.flags.has("all"))
+        throw emptyBoundError("prefix" in permission ? "prefix" : "start", command);
       return async (client) => {
         await client.roles[verb](role, permission.access, permission);
         if (verb === "grant") await warnOfGrant(context, call.settings, client, role, permission);

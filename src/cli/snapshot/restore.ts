@@ -27,7 +27,12 @@ export const snapshotRestoreCommand = defineCommand({
       value: "DIR",
       summary: "the data directory to make (default: dataDir in the configuration)",
     },
-    { name: "token", value: "TEXT", summary: "not needed: each restore makes a cluster with a new id" },
+    {
+      name: "token",
+      value: "TEXT",
+      summary: "not needed: each restore makes a cluster with a new id",
+      mayBeEmpty: true,
+    },
     pointFlag,
     ...storageFlags,
   ],

@@ -15,10 +15,11 @@ import { lifetimeFlags, lifetimeIn, parseLeaseId, parseTtl } from "../kv/lifetim
 import { listCommand } from "../kv/list.ts";
 import { putKeyCommand } from "../kv/put.ts";
 import {
-  bytesFlag,
+  allFlag,
   limitFlag,
   numberFlag,
   prefixFlag,
+  prefixOrAll,
   type RangeFlagName,
   rangeFlags,
   rangeOfFlags,
@@ -45,7 +46,6 @@ export interface Mark extends Syntax {
 
 export type Statement = Condition | Action | Mark;
 
-const allFlag = { name: "all", summary: "delete all keys" } as const satisfies Flag;
 const rangeUsage = "<key> | --prefix P";
 
 function condition(
@@ -210,20 +210,9 @@ function checkKeyOrRange(self: Syntax, hasKey: boolean, hasRange: boolean): void
   if (!hasKey && !hasRange) throw usageError(`${self.name} needs a key or a range`, self);
 }
 
-/**
- * Returns the key or range of a `delete` statement. Refuses an empty --prefix: it would delete all keys, and it often comes
- * from an unset shell variable.
- */
 function keysToDelete(call: Call<"prefix" | "all">, self: Syntax): Bytes | KeyRange {
-  const [hasKey, prefix] = [call.positionals.length > 0, bytesFlag(call, "prefix")];
-  if (prefix?.length === 0)
-    throw usageError(
-      "delete found an empty prefix, which means all keys; to delete them all, write delete --all",
-      self,
-    );
-  if (!call.flags.has("all")) checkKeyOrRange(self, hasKey, prefix !== undefined);
-  else if (hasKey || prefix !== undefined)
-    throw usageError("delete found --all and a key or a prefix; give only one of them", self);
+  const [hasKey, prefix] = [call.positionals.length > 0, prefixOrAll(call, self)];
+  checkKeyOrRange(self, hasKey, prefix !== undefined);
   return hasKey ? keyOf(call) : rangeWithin(prefix, undefined, undefined);
 }
 

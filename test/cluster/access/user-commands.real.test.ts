@@ -31,7 +31,7 @@ test(
   withUsers(async (stage) => {
     const run = shellOf(stage);
     const lines = [
-      'read --prefix ""',
+      "read --all",
       'write "a b"',
       "readwrite --range c f",
       "read --start x",
@@ -52,10 +52,15 @@ test(
       ...ok,
       out: "admin\nshop\n",
     });
+    for (const flag of ["--prefix=", "--start="]) {
+      expect(await run(`role grant shop read ${flag}`)).toEqual(failure(2, "write --all"));
+      expect(await run("role grant shop read --all")).toEqual(ok);
+      expect(await run(`role revoke shop read ${flag}`)).toEqual(ok);
+    }
     expect(await run("role show r")).toEqual(failure(1, "role not found"));
     expect(await run("role grant shop read --range b a")).toEqual(failure(2, "START before the END"));
     expect(await run("role grant shop all k")).toEqual(failure(2, "read, write or readwrite"));
-    for (const keys of ["", " a b", " a --prefix b", " --range a", " --range a b --prefix c"])
+    for (const keys of ["", " a b", " a --prefix b", " --range a", " --range a b --prefix c", " a --all"])
       expect(await run(`role grant shop read${keys}`)).toEqual(failure(2, "exactly one of"));
   }),
 );

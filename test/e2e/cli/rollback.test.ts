@@ -44,6 +44,20 @@ test("rollback shows and asks, and leaves a key that changes while it waits for 
   ]);
 });
 
+test("rollback and undo take all keys only with --all", async () => {
+  const client = cluster.client({ timeoutMs: 20_000 });
+  for (const name of ["rollback", "undo"]) {
+    const [to, changed] = [await client.put("all", "old"), await client.put("all", "new")];
+    const command = name === "undo" ? [name, `${changed}`] : [name, "--to", `${to}`];
+    const refused = await cluster.cli([...command, "--prefix", "", "--yes"]);
+    expect([refused.code, await client.get("all")]).toEqual([2, "new"]);
+    expect([(await cluster.cli([...command, "--all", "--yes"])).code, await client.get("all")]).toEqual([
+      0,
+      "old",
+    ]);
+  }
+});
+
 test("a script rolls back one key, and must say --yes or --dry-run", async () => {
   const client = cluster.client({ timeoutMs: 20_000 });
   const to = await client.put("k", "old");

@@ -70,7 +70,7 @@ describe("list", () => {
 test("an export is imported again as it was, also through pipes", async () => {
   await shell('head -c 100000 /dev/urandom > v; kvraft put "$(printf "bin\\377\\n")x" @v');
   const { stdout, stderr, code } = await shell(
-    "kvraft list | cksum && kvraft export all.jsonl && kvraft delete --prefix '' --yes && kvraft list --count && " +
+    "kvraft list | cksum && kvraft export all.jsonl && kvraft delete --all --yes && kvraft list --count && " +
       "gzip < all.jsonl | gzip -d | kvraft import - && kvraft list | cksum",
   );
   expect([stderr, code]).toEqual(["", 0]);

@@ -309,10 +309,18 @@ describe("delete --prefix", () => {
 
   test("never deletes all keys because a variable of a script is empty", async () => {
     const world = await users();
-    const { status, err } = await world.run("delete", "--prefix", "");
-    expect([status, err]).toEqual([2, expect.stringContaining("add --yes to delete them all")]);
+    for (const [args, problem] of [
+      [["--prefix", ""], "write --all"],
+      [["--prefix", "", "--yes"], "write --all"],
+      [["--all"], "add --yes"],
+      [["--all", "--prefix", "user/", "--yes"], "only one of them"],
+      [["--all", "user/a", "--yes"], "only one of them"],
+    ]) {
+      const { status, err } = await world.run("delete", ...args);
+      expect([status, err]).toEqual([2, expect.stringContaining(problem)]);
+    }
     expect(world.client.records.size).toBe(4);
-    expect((await world.run("delete", "--prefix", "", "--yes")).out).toBe("4\n");
+    expect((await world.run("delete", "--all", "--yes")).out).toBe("4\n");
   });
 });
 

@@ -188,11 +188,8 @@ describe("a mistake in a transaction", () => {
     ["list --start b --end a", '--start is "b", and --end is "a", which is before it'],
     ["end", "found end without txn"],
     ["delete", "delete needs a key or a range"],
-    [
-      "delete --prefix ''",
-      "delete found an empty prefix, which means all keys; to delete them all, write delete --all",
-    ],
-    ["delete --all --prefix a", "delete found --all and a key or a prefix"],
+    ["delete --prefix ''", "--prefix is empty, which would mean all keys; if you mean that, write --all"],
+    ["delete --all --prefix a", "delete found --all and --prefix"],
     ["txn", "the txn of line 7 has no end"],
   ];
   for (const [line, problem] of golden)
