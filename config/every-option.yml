@@ -8,9 +8,10 @@
 ## KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS_0_PORT or KVRAFT_SERVERS=db1:5001,db2:5001,db3:5001. A variable overrides
 ## the file, and a flag overrides both. With KVRAFT_SERVERS and KVRAFT_ME, a server needs no file.
 
-## A line without a value and an empty variable count as absent. If that would switch a protection off, such as tls,
-## clusterKey, backup.to or backup.keyFile, the server refuses to start instead. It also refuses backup: {}, standby:
-## {} and a name without a value in braces. To switch such a protection off, remove the line, or write null.
+## A line without a value and an empty variable are refused if the setting chooses the cluster, a login, a path, a
+## protection or what is retained, as dataDir, tls and backup.keep do. So are backup: {}, standby: {} and a name
+## without a value in braces. To get the default, remove the line or the variable, or write null. Other empty settings
+## count as absent.
 
 ## SIGHUP makes a server without a terminal read its file again. The log names the changes that need a restart. A
 ## release refuses a setting that it does not know, so remove newer ones before a rollback.
@@ -26,10 +27,10 @@ servers: ["127.0.0.1:5001"]
 
 ## The local address for clients. 0.0.0.0:5001 and "[::]:5001" mean all interfaces. Default: this server's ip and
 ## port.
-# listen:
+# listen: null
 
 ## The local address for members, or a list of them. Default: this server's ip and peerPort.
-# peerListen:
+# peerListen: null
 
 ## The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form http: 8001 listens
 ## on loopback, and http: HOST:PORT on that address.
@@ -52,7 +53,7 @@ servers: ["127.0.0.1:5001"]
 ##   Further URLs, which serve only the gateway, the probes and the metrics. Default: none.
 #   httpListen:
 ##   An HTTP request without TLS must name one of these hosts. Default: any host.
-#   hosts:
+#   hosts: null
 ##   The client URL in the list of members, such as https://db1:2379. Default: this server's ip with the port of listen.
 #   advertise:
 ##   How often a quiet watch gets a progress notification, if it asks for them.
@@ -84,12 +85,12 @@ servers: ["127.0.0.1:5001"]
 ##   The log, its advice and the probes use etcd's words, and a learner is not ready.
 #   dialect: false
 ##   Where importDataDir finds etcd's WAL. Default: dataDir/member/wal.
-#   walDir:
+#   walDir: null
 
 ## With true, all traffic is encrypted and every client must log in, which needs only clusterKey (docs/security.md).
 ## With false, whoever reaches a port may use it, unless tls or authentication restricts that. Default: none; it is
 ## required beyond loopback. Since 0.16.0.
-# secure:
+# secure: null
 
 ## Further names in the certificate of a secure server, such as that of a load balancer. Default: none. Since 0.16.0.
 # certificateHosts:
@@ -98,28 +99,28 @@ servers: ["127.0.0.1:5001"]
 ## applies a change.
 # tls:
 ##   The PEM file with this server's certificate. Default: no TLS.
-#   cert:
+#   cert: null
 ##   The PEM file with the key of that certificate. Default: no TLS.
-#   key:
+#   key: null
 ##   The PEM file with the CAs of the clients. Default: none.
-#   clientCa:
+#   clientCa: null
 ##   Whether a client needs a certificate: none, optional or required. Default: required with clientCa, and none
 ##   without.
 #   clientAuth:
 ##   The PEM file with a revocation list for each CA. Default: none.
-#   crl:
+#   crl: null
 ##   The name in a client's certificate counts as a login.
 #   certificateLogin: true
 ##   The other side's certificate needs one of these common names. Default: any name.
-#   allowedNames:
+#   allowedNames: null
 ##   The other side's certificate needs one of these hosts. Default: any host.
-#   allowedHosts:
+#   allowedHosts: null
 ##   The oldest version of TLS: 1.2 or 1.3.
 #   minVersion: 1.2
 ##   The newest version of TLS: 1.2 or 1.3.
 #   maxVersion: 1.3
 ##   The cipher suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]. Default: all supported suites.
-#   ciphers:
+#   ciphers: null
 ##   If cert is missing or has expired, a start makes cert and key, valid for this long. 0 disables that.
 #   selfSigned: 0ms
 ##   With entries, the date and the signature of a revocation list do not matter, as in etcd.
@@ -129,30 +130,30 @@ servers: ["127.0.0.1:5001"]
 ## verify or selfSigned, need a restart. SIGHUP applies a change.
 # peerTls:
 ##   The PEM file with this server's certificate. Default: no TLS.
-#   cert:
+#   cert: null
 ##   The PEM file with the key of that certificate. Default: no TLS.
-#   key:
+#   key: null
 ##   The PEM file with the CAs of the members. Default: none.
-#   ca:
+#   ca: null
 ##   The PEM file with a revocation list for each CA. Default: none.
-#   crl:
+#   crl: null
 ##   What a peer's certificate must match: its member's name (name), the address from which it dials (address), or only
 ##   the CA (ca). With none, a peer needs no certificate.
 #   verify: name
 ##   Another certificate for dialling. Default: cert.
-#   clientCert:
+#   clientCert: null
 ##   The key of clientCert. Default: key.
-#   clientKey:
+#   clientKey: null
 ##   The other side's certificate needs one of these common names. Default: any name.
-#   allowedNames:
+#   allowedNames: null
 ##   The other side's certificate needs one of these hosts. Default: any host.
-#   allowedHosts:
+#   allowedHosts: null
 ##   The oldest version of TLS: 1.2 or 1.3.
 #   minVersion: 1.2
 ##   The newest version of TLS: 1.2 or 1.3.
 #   maxVersion: 1.3
 ##   The cipher suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]. Default: all supported suites.
-#   ciphers:
+#   ciphers: null
 ##   If cert is missing or has expired, a start makes cert and key, valid for this long. 0 disables that.
 #   selfSigned: 0ms
 ##   With entries, the date and the signature of a revocation list do not matter, as in etcd.
@@ -160,10 +161,10 @@ servers: ["127.0.0.1:5001"]
 
 ## The file with a key that authenticates members, or a list: the first is used, and all are accepted. Turning it on
 ## or off needs a restart. Default: none. SIGHUP applies a change.
-# clusterKey:
+# clusterKey: null
 
 ## The data directory, relative to the working directory. Default: data/server1 for me 0, and so on.
-# dataDir:
+# dataDir: null
 
 ## A file with one line of JSON for each change of users or members, and each refusal (docs/reference/permissions.md).
 # auditLog: none
@@ -172,48 +173,48 @@ servers: ["127.0.0.1:5001"]
 # backup:
 ##   A directory, or s3://bucket/prefix. Credentials come from AWS_ACCESS_KEY_ID and so on, or ~/.aws/credentials.
 ##   Default: no backups.
-#   to:
+#   to: null
 ##   The time between full backups.
 #   every: 1h
 ##   At least this many backups stay, covering at least (keep - 1) times every.
 #   keep: 48
 ##   Also saves the changes, after at most this long, such as 5s. Default: only full backups.
-#   continuous:
+#   continuous: null
 ##   How often the cluster tests its own restore. 0 disables that.
 #   testEvery: 1d
 ##   The file from kvraft snapshot keygen. Its first key encrypts the backups, and all its keys decrypt. Default: no
 ##   encryption.
-#   keyFile:
+#   keyFile: null
 ##   Asks S3 to encrypt with this key (SSE-KMS), such as alias/backups. Default: none.
-#   kmsKey:
+#   kmsKey: null
 ##   The S3 server's URL. Default: from the environment, or AWS.
-#   endpoint:
+#   endpoint: null
 ##   The region of the bucket. Default: from the environment.
 #   region:
 ##   A private CA of the S3 server. Default: the public CAs.
-#   ca:
+#   ca: null
 
 ## Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same.
 # standby:
 ##   The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://. Default: no standby.
-#   of:
+#   of: null
 ##   A file with the URL of an administrator of the source, from kvraft user add --url. It gives the servers, the login
 ##   and the CA, unless of and ca name others. It is read again for each connection. Default: none. Since 0.16.0.
-#   urlFile:
+#   urlFile: null
 ##   Passes the writes of etcd's API on to a source that is etcd.
 #   forward: false
 ##   Whether a source that is kvraft is reached with TLS. Default: true with https://, ca or cert.
-#   tls:
+#   tls: null
 ##   The PEM file with the source's CA. Default: the public CAs.
-#   ca:
+#   ca: null
 ##   The PEM file with the standby's certificate at the source. Default: none.
-#   cert:
+#   cert: null
 ##   The PEM file with the key of that certificate. Default: none.
-#   key:
+#   key: null
 ##   A user of the source with the role admin, or root in etcd. Default: no login.
-#   user:
+#   user: null
 ##   A file with that user's password. Default: none.
-#   passwordFile:
+#   passwordFile: null
 
 ## tick <= heartbeat < electionMin < electionMax, best the same on all servers. If one of the last three is given,
 ## their defaults are 50ms, 300ms and 600ms.
@@ -348,7 +349,7 @@ servers: ["127.0.0.1:5001"]
 # bcryptCost:
 
 ## stderr, stdout, the path of a file, or a list of these. Default: stderr.
-# logTo:
+# logTo: null
 
 ## When systemd hears that a unit with Type=notify has started: listening, or ready to answer requests.
 # notifyWhen: listening

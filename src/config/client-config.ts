@@ -51,8 +51,10 @@ export function parseClientConfig(
 }
 
 /** Whether a configuration file has a setting that only a server takes. */
-export function isServerFile(text: string): boolean {
-  return hasServerKeys(parseMapping(text, new Problems(""), "", new GivenSettings({})));
+export function isServerFile(text: string, fileName: string): boolean {
+  return hasServerKeys(
+    parseMapping(text, new Problems(fileName), "a mapping with the key servers", new GivenSettings({})),
+  );
 }
 
 function hasServerKeys(file: Mapping): boolean {

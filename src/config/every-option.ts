@@ -10,9 +10,10 @@ export const settingSyntax = [
   "Each setting is also an environment variable: KVRAFT_ and its path in capitals, such as KVRAFT_DATADIR, " +
     "KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS_0_PORT or KVRAFT_SERVERS=db1:5001,db2:5001,db3:5001. A variable overrides the " +
     "file, and a flag overrides both. With KVRAFT_SERVERS and KVRAFT_ME, a server needs no file.",
-  "A line without a value and an empty variable count as absent. If that would switch a protection off, such as tls, " +
-    "clusterKey, backup.to or backup.keyFile, the server refuses to start instead. It also refuses backup: {}, " +
-    "standby: {} and a name without a value in braces. To switch such a protection off, remove the line, or write null.",
+  "A line without a value and an empty variable are refused if the setting chooses the cluster, a login, a path, a " +
+    "protection or what is retained, as dataDir, tls and backup.keep do. So are backup: {}, standby: {} and a name " +
+    "without a value in braces. To get the default, remove the line or the variable, or write null. Other empty " +
+    "settings count as absent.",
   "SIGHUP makes a server without a terminal read its file again. The log names the changes that need a restart. A release " +
     "refuses a setting that it does not know, so remove newer ones before a rollback.",
 ];
@@ -37,7 +38,7 @@ function yamlOf([key, row]: [string, Setting], indent = ""): string {
   const line =
     !indent && key in required
       ? `${key}: ${required[key]}`
-      : `# ${indent}${key}: ${shownDefaultOf(row) ?? ""}`;
+      : `# ${indent}${key}: ${shownDefaultOf(row) ?? (row.without && !row.keys ? "null" : "")}`;
   const inner = Object.entries(row.keys ?? {}).map((entry) => yamlOf(entry, "  "));
   return `${comment(facts.filter(Boolean).join(" "), indent)}${line.trimEnd()}\n${inner.join("")}`;
 }

@@ -1,5 +1,5 @@
 /** What a server offers to other machines, judged from its configuration alone. */
-import { type Address, formatAddress, isLoopbackAddress } from "../address/address.ts";
+import { type Address, formatAddress, isLoopbackAddress, isLoopbackHost } from "../address/address.ts";
 import { formatListenUrl, type ListenUrl, tcpUrlsOf } from "../address/listen-url.ts";
 import { isPeerless } from "../address/member-url.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -9,16 +9,25 @@ import { authenticatesPeers, peerAddressOf, type ServerConfig } from "./config.t
 export function hasOpenPeerPort(config: ServerConfig): boolean {
   const { secure, insecurePeers, etcd } = config;
   if (secure !== false || insecurePeers || etcd?.nativeClients) return false;
-  return takesAnyPeer(config) && reachedPeerPorts(config).length > 0;
+  return takesAnyPeer(config) && !peerPortsOf(config).every(isLoopbackAddress);
 }
 
 /**
  * Throws a KvraftError (CONFIG) if a machine without credentials would get data, unless the operator has allowed that.
- * `hasData` says whether the server has run before, and so has clients that a secure server would refuse.
+ * `hasData` says whether the server has run before, and so has clients that a secure server would refuse. `ipsOf` gives
+ * the IP addresses on which a name such as db.localhost would listen.
  */
-export function refuseOpenPorts(config: ServerConfig, hasData: () => boolean): void {
+export function refuseOpenPorts(
+  config: ServerConfig,
+  hasData: () => boolean,
+  ipsOf: (address: Address) => readonly string[],
+): void {
   const { secure, tls, listen, servers, me, http, etcd } = config;
   if (secure === false) return;
+  const beyondLoopback = <Listener extends Address>(listeners: readonly Listener[]): Listener[] =>
+    listeners.filter((each) =>
+      isNamedLoopback(each) ? !ipsOf(each).every(isLoopbackHost) : !isLoopbackAddress(each),
+    );
   const ofEtcd = beyondLoopback(tcpUrlsOf([...(etcd?.listen ?? []), ...(etcd?.httpListen ?? [])]));
   const plain = ofEtcd.filter(({ isTls }) => isTls === false);
   if (secure) {
@@ -34,7 +43,7 @@ export function refuseOpenPorts(config: ServerConfig, hasData: () => boolean): v
     tls?.clientAuth === "required"
       ? plain
       : [...beyondLoopback([...native, ...(http ? [http.listen] : [])]), ...ofEtcd];
-  const open = [...forClients, ...(takesAnyPeer(config) ? reachedPeerPorts(config) : [])];
+  const open = [...forClients, ...(takesAnyPeer(config) ? beyondLoopback(peerPortsOf(config)) : [])];
   if (open.length === 0) return;
   throw new KvraftError(
     "CONFIG",
@@ -50,9 +59,9 @@ function toSecure({ clusterKey }: ServerConfig): string[] {
     return ["To encrypt all traffic and require a login, add to each configuration:", "  secure: true"];
   return [
     'To encrypt all traffic and require a login, run "kvraft cert key --dir ." once, copy cluster.key to all ' +
-      "servers, and add to each configuration:",
+      "servers, so that only the server's user can read it, and add to each configuration, with the key's full path:",
     "  secure: true",
-    "  clusterKey: cluster.key",
+    "  clusterKey: /path/to/cluster.key",
   ];
 }
 
@@ -96,7 +105,7 @@ function takesAnyPeer(config: ServerConfig): boolean {
   return !authenticatesPeers(config) && (config.tls === undefined || config.insecurePeers === true);
 }
 
-function reachedPeerPorts({
+function peerPortsOf({
   servers,
   me,
   listen,
@@ -108,16 +117,15 @@ function reachedPeerPorts({
   const own = servers[me]!;
   if (isPeerless(membership)) return [];
   const isShared = own.peerPort === undefined && !etcd?.nativeClients;
-  return beyondLoopback(isShared ? [listen ?? own] : [peerListen ?? peerAddressOf(own), ...morePeerListen]);
+  return isShared ? [listen ?? own] : [peerListen ?? peerAddressOf(own), ...morePeerListen];
 }
 
-function beyondLoopback<Listener extends Address>(listeners: readonly Listener[]): Listener[] {
-  // The names that Debian and Fedora give to loopback, and those that RFC 6761 reserves for it.
-  return listeners.filter(
-    (each) =>
-      !isLoopbackAddress(each) &&
-      !/^(ip6-(localhost|loopback)|localhost\.localdomain|.*\.localhost)$/.test(each.host),
-  );
+/**
+ * Whether Debian or Fedora gives the name to loopback, or RFC 6761 reserves it for that. A hosts file or the DNS of a
+ * container may still lead it elsewhere.
+ */
+export function isNamedLoopback({ host }: Address): boolean {
+  return /^(ip6-(localhost|loopback)|localhost\.localdomain|.*\.localhost)$/.test(host);
 }
 
 function namesOf(urls: readonly (ListenUrl & Address)[]): string {

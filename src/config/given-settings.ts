@@ -24,7 +24,7 @@ export interface UsedSetting {
 
 const prefix = "KVRAFT_";
 /** Environment variables that only client commands read. `kvraft server` ignores them. */
-const clientVariables: readonly string[] = [
+export const clientVariables: readonly string[] = [
   "KVRAFT_URL",
   "KVRAFT_ENDPOINTS",
   "KVRAFT_HISTFILE",
@@ -79,7 +79,7 @@ export class GivenSettings {
     this.otelVariables = Object.keys(environment).filter(
       (name) => name.startsWith("OTEL_") && environment[name],
     );
-    // An empty variable counts as absent, because `VARIABLE= command` is how people clear one in a shell.
+    // Unless empty-settings.ts refuses it, an empty variable counts as absent: `VARIABLE= command` clears one in a shell.
     for (const [name, text] of Object.entries(environment))
       if (text === "") this.#emptyVariables.add(name);
       else if (name.startsWith(prefix) && text !== undefined) this.#variables.set(name, text);

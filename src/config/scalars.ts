@@ -68,10 +68,12 @@ export function readSize(
 
 /** Reads true or false, also as text and as the words yes, no, on and off of YAML 1.1. */
 export function readBoolean(from: Mapping, key: string, otherwise: boolean): boolean | undefined {
-  return readScalar(from, key, "true or false", otherwise, ({ scalar }) => {
-    if (/^(true|yes|on)$/i.test(String(scalar))) return true;
-    return /^(false|no|off)$/i.test(String(scalar)) ? false : undefined;
-  });
+  return readScalar(from, key, "true or false", otherwise, ({ scalar }) => parseBoolean(scalar));
+}
+
+export function parseBoolean(scalar: unknown): boolean | undefined {
+  if (/^(true|yes|on)$/i.test(String(scalar))) return true;
+  return /^(false|no|off)$/i.test(String(scalar)) ? false : undefined;
 }
 
 /** Reads one of `words`, in any letter case. `otherWords` maps other names to them. */

@@ -7,10 +7,10 @@ import type {
   ServerConfig,
   TlsConfig,
 } from "./config.ts";
-import { pathIn, readPath } from "./scalars.ts";
+import { parseBoolean, pathIn, readPath } from "./scalars.ts";
 import { checkSection, readSection } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
-import type { Mapping } from "./yaml-mapping.ts";
+import { type Mapping, show } from "./yaml-mapping.ts";
 
 /**
  * The maximum number of cluster keys. Key rotation needs two. The limit is low, because the server must try every key (one
@@ -50,11 +50,12 @@ export function checkSecure(
   { secure, certificateHosts }: Pick<ServerConfig, "secure" | "certificateHosts">,
   hasNativeClients: boolean,
 ): void {
-  // The variable of an upgrade is easily forgotten, and would open the cluster that the file has secured since.
-  if (secure === false && String(file.scalarInFile("secure")) === "true")
+  // The variable of an upgrade is easily forgotten, and would open the cluster that the file has secured since. It also
+  // hides a misspelt value from the reader of the setting.
+  if (secure === false && parseBoolean(file.scalarInFile("secure") ?? false) !== false)
     file.refuse(
       "secure",
-      "false, although the file has secure: true",
+      `false, although the file has secure: ${show(file.scalarInFile("secure"))}`,
       "only one of them; unset the variable",
     );
   if (secure !== true || file.has("tls")) {
@@ -72,7 +73,7 @@ export function checkSecure(
       "true without clusterKey",
       'clusterKey beside it: a file that "kvraft cert key" has made',
     );
-  if (file.get("insecurePeers")?.scalar === true)
+  if (parseBoolean(file.get("insecurePeers")?.scalar))
     file.refuse("insecurePeers", "true", "it only without secure: true");
   const peerTls = file.mapping("peerTls");
   if (peerTls.has("cert") && !peerTls.has("ca"))
@@ -93,6 +94,9 @@ export function readClientTls(file: Mapping): ClientTlsConfig | undefined {
   const skip = from.get("insecureSkipVerify");
   if (skip !== undefined && typeof skip.scalar !== "boolean")
     from.refuse("insecureSkipVerify", skip.shown, "true or false");
+  from.refuseEmpty("ca", "the public CAs");
+  from.refuseEmpty("cert", "no certificate");
+  from.refuseEmpty("key", "no key");
   const [ca, cert, key] = ["ca", "cert", "key"].map((name) => readPath(from, name, "") || undefined);
   return { ca, cert, key, insecureSkipVerify: skip?.scalar === true };
 }

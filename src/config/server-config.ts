@@ -14,7 +14,7 @@ import {
   type Timings,
 } from "./config.ts";
 import { defaultHistory, defaultLimits, defaultTimings, shortTimings } from "./defaults.ts";
-import { refuseEmptyProtections } from "./empty-settings.ts";
+import { refuseEmptySettings } from "./empty-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { defaultLimitsFor } from "./memory-defaults.ts";
 import { readOwnPlace } from "./own-place.ts";
@@ -86,7 +86,7 @@ export function parseServerConfig(
       "false, or clusterKey or peerTls beside it: without them any machine could replace a member";
     file.refuse("rejoin", "true", wanted);
   }
-  refuseEmptyProtections(file);
+  refuseEmptySettings(file);
   checkTracing(file.mapping("tracing"), ports.etcd !== undefined || ports.http !== undefined);
   const ignored = [...unknownVariables(given, problems), ...otelWarnings(given)];
   problems.throwIfAny();

@@ -87,6 +87,9 @@ function readServer(entry: Mapping, nameOf: typeof readName): ListedServer | und
   }
   if (!entry.has("ip"))
     return entry.refuse("ip", "nothing", "a host, as in {ip: localhost, port: 5001} or localhost:5001");
+  entry.refuseEmpty("ip", "no host");
+  entry.refuseEmpty("port", `the port ${defaultServerPort}`);
+  entry.refuseEmpty("peerPort", "that members use the port for clients");
   const name = nameOf(entry, "name");
   const host = readHost(entry, "ip");
   const port = readPort(entry, "port", defaultServerPort);

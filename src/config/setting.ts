@@ -32,7 +32,10 @@ export interface Setting {
   readonly preset?: unknown;
   /** The default in words, if it is no fixed value. */
   readonly unset?: string;
-  /** Marks a setting that protects data, and says what it means to lack it. An empty value is then refused. */
+  /**
+   * Marks a setting that chooses the cluster, a login, a path, a protection or what is retained, and says what it means to
+   * lack it. An empty value is then refused.
+   */
   readonly without?: string;
   /** Whether SIGHUP applies a change. Any other change is logged, and waits for a restart. */
   readonly isLive?: true;

@@ -54,28 +54,32 @@ const etcd = {
     about: "The largest write. limits.valueBytes grows with it, unless that is set." },
   transactionOperations: { is: whole(1, 10_000), preset: 128, about: "The most operations in a transaction." },
   connections,
-  tokenTtl: { is: duration(1000, day), default: hour,
+  tokenTtl: { is: duration(1000, day), default: hour, without: "that tokens last an hour",
     about: "A token expires this long after its last use. If set with nativeClients, kvraft's own tokens expire this long " +
       "after the login." },
-  tokenRenewal: { is: flag, default: true, about: "With false, a token expires tokenTtl after the login." },
+  tokenRenewal: { is: flag, default: true, without: "that each use prolongs a token",
+    about: "With false, a token expires tokenTtl after the login." },
   gateway: { is: flag, default: true, about: "Serves etcd's JSON gateway." },
   nativeClients: { is: flag, default: false,
     about: "kvraft's own clients use listen too, and the ports in servers are only for members. Names in servers may then " +
       "be any text. It needs membership.peerUrls." },
   snapshotFormat: { is: word(["kvraft", "etcd"]), default: "kvraft",
     about: "The format that etcdctl snapshot save gets: kvraft or etcd." },
-  importDataDir: { is: flag, default: false,
+  importDataDir: { is: flag, default: false, without: "another place for the data",
     about: "Keeps the data in dataDir/member, and imports what etcdutl snapshot restore has made there." },
   keepRevision: { is: flag, default: false, about: "forceNewCluster keeps the revision, as etcd does." },
-  keepHistory: { is: flag, default: false, about: "An exceeded quota does not shorten the history, as in etcd." },
+  keepHistory: { is: flag, default: false, without: "that a quota shortens the history",
+    about: "An exceeded quota does not shorten the history, as in etcd." },
   dialect: { is: flag, default: false,
     about: "The log, its advice and the probes use etcd's words, and a learner is not ready." },
-  walDir: { is: path, unset: "dataDir/member/wal", about: "Where importDataDir finds etcd's WAL." },
+  walDir: { is: path, unset: "dataDir/member/wal", without: "the WAL in dataDir",
+    about: "Where importDataDir finds etcd's WAL." },
 } satisfies SettingRows;
 
 const certificate = {
   cert: { is: path, unset: "no TLS", without: "no TLS", about: "The PEM file with this server's certificate." },
-  key: { is: path, unset: "no TLS", about: "The PEM file with the key of that certificate." },
+  key: { is: path, unset: "no TLS", without: "no key",
+    about: "The PEM file with the key of that certificate." },
 } satisfies SettingRows;
 
 const tlsRules = {
@@ -103,28 +107,32 @@ const tls = {
     about: "Whether a client needs a certificate: none, optional or required." },
   crl: { is: path, unset: "none", without: "that revoked certificates are accepted",
     about: "The PEM file with a revocation list for each CA." },
-  certificateLogin: { is: flag, default: defaultTlsRules.certificateLogin,
+  certificateLogin: { is: flag, default: defaultTlsRules.certificateLogin, without: "that a certificate is a login",
     about: "The name in a client's certificate counts as a login." },
   ...tlsRules,
 } satisfies SettingRows;
 
 const peerTls = {
   ...certificate,
-  ca: { is: path, mistakes: ["clientCa"], unset: "none", about: "The PEM file with the CAs of the members." },
+  ca: { is: path, mistakes: ["clientCa"], unset: "none", without: "no CA",
+    about: "The PEM file with the CAs of the members." },
   crl: tls.crl,
   verify: { is: word(["name", "address", "ca", "none"]), default: defaultTlsRules.verify,
     about: "What a peer's certificate must match: its member's name (name), the address from which it dials (address), or " +
       "only the CA (ca). With none, a peer needs no certificate." },
-  clientCert: { is: path, unset: "cert", about: "Another certificate for dialling." },
-  clientKey: { is: path, unset: "key", about: "The key of clientCert." },
+  clientCert: { is: path, unset: "cert", without: "that cert is used",
+    about: "Another certificate for dialling." },
+  clientKey: { is: path, unset: "key", without: "that key is used",
+    about: "The key of clientCert." },
   ...tlsRules,
 } satisfies SettingRows;
 
 const backup = {
   to: { is: by(readBackupTarget), mistakes: ["path", "dir", "folder", "bucket"], unset: "no backups", without: "no backups",
     about: "A directory, or s3://bucket/prefix. Credentials come from AWS_ACCESS_KEY_ID and so on, or ~/.aws/credentials." },
-  every: { is: duration(1000, 31 * day), preset: hour, mistakes: ["interval"], about: "The time between full backups." },
-  keep: { is: whole(1, 100_000), preset: 48, mistakes: ["retain"],
+  every: { is: duration(1000, 31 * day), preset: hour, mistakes: ["interval"], without: "a backup each hour",
+    about: "The time between full backups." },
+  keep: { is: whole(1, 100_000), preset: 48, mistakes: ["retain"], without: "that only 48 backups stay",
     about: "At least this many backups stay, covering at least (keep - 1) times every." },
   continuous: { is: duration(100, hour), unset: "only full backups", without: "only full backups",
     about: "Also saves the changes, after at most this long, such as 5s." },
@@ -134,9 +142,12 @@ const backup = {
     about: "The file from kvraft snapshot keygen. Its first key encrypts the backups, and all its keys decrypt." },
   kmsKey: { is: ofS3(wantedKmsKey, isKmsKey), unset: "none", without: "no SSE-KMS",
     about: "Asks S3 to encrypt with this key (SSE-KMS), such as alias/backups." },
-  endpoint: { is: ofS3(wantedEndpoint, isEndpoint), unset: "from the environment, or AWS", about: "The S3 server's URL." },
+  endpoint: { is: ofS3(wantedEndpoint, isEndpoint), unset: "from the environment, or AWS",
+    without: "the S3 server of the environment, or AWS",
+    about: "The S3 server's URL." },
   region: { is: ofS3(wantedRegion, isRegion), unset: "from the environment", about: "The region of the bucket." },
-  ca: { is: ofS3("the path of a PEM file"), unset: "the public CAs", about: "A private CA of the S3 server." },
+  ca: { is: ofS3("the path of a PEM file"), unset: "the public CAs", without: "the public CAs",
+    about: "A private CA of the S3 server." },
 } satisfies SettingRows;
 
 const standby = {
@@ -153,10 +164,11 @@ const standby = {
     about: "The PEM file with the source's CA." },
   cert: { is: by(readSecretPath), unset: "none", without: "no certificate",
     about: "The PEM file with the standby's certificate at the source." },
-  key: { is: by(readSecretPath), unset: "none", about: "The PEM file with the key of that certificate." },
-  user: { is: by(readSourceUser), mistakes: ["username"], unset: "no login",
+  key: { is: by(readSecretPath), unset: "none", without: "no key",
+    about: "The PEM file with the key of that certificate." },
+  user: { is: by(readSourceUser), mistakes: ["username"], unset: "no login", without: "no login",
     about: "A user of the source with the role admin, or root in etcd." },
-  passwordFile: { is: by(readSecretPath), mistakes: ["password"], unset: "none",
+  passwordFile: { is: by(readSecretPath), mistakes: ["password"], unset: "none", without: "no password",
     about: "A file with that user's password." },
 } satisfies SettingRows;
 
@@ -191,7 +203,7 @@ const limits = {
   logTailBytes: { is: size(0, 1024 * GiB), preset: 64 * MiB, isLive: true, about: "The most bytes of logTailEntries." },
   uncommittedBytes: { is: size(4096, GiB), preset: 64 * MiB, isLive: true,
     about: "The most bytes of commands that are proposed and not yet applied. A further one is refused as busy." },
-  quotaBytes: { is: size(0, MiB * GiB), preset: 0, isLive: true,
+  quotaBytes: { is: size(0, MiB * GiB), preset: 0, isLive: true, without: "no quota",
     about: "Beyond this size of the log and the store, writes that need space are refused. 0 means no quota." },
   // At a lower rate, the request after the largest value would time out.
   transferBytesPerSecond: { is: size(8 * MiB, 64 * GiB), preset: 256 * MiB, isLive: true,
@@ -199,15 +211,18 @@ const limits = {
 } satisfies SettingRows;
 
 const history = {
-  revisions: { is: whole(0, 1e12), preset: 1e6, about: "The most revisions. Each write makes one." },
-  age: { is: duration(0, 10 * 366 * day), preset: hour, about: "The age of the oldest revision." },
-  bytes: { is: size(0, 1024 * GiB), preset: 256 * MiB, about: "The most bytes of keys and values in all writes." },
-  automatic: { is: flag, preset: true,
+  revisions: { is: whole(0, 1e12), preset: 1e6, without: "a history of 1,000,000 revisions",
+    about: "The most revisions. Each write makes one." },
+  age: { is: duration(0, 10 * 366 * day), preset: hour, without: "a history of an hour",
+    about: "The age of the oldest revision." },
+  bytes: { is: size(0, 1024 * GiB), preset: 256 * MiB, without: "a history of 256MiB",
+    about: "The most bytes of keys and values in all writes." },
+  automatic: { is: flag, preset: true, without: "automatic compactions",
     about: "With false, only clients compact, as Kubernetes does, unless the quota is reached (see etcd.keepHistory)." },
 } satisfies SettingRows;
 
 const upgrade = {
-  finalizeAfter: { is: inMs(readFinalizeAfter), preset: 7 * day,
+  finalizeAfter: { is: inMs(readFinalizeAfter), preset: 7 * day, without: "that no rollback is possible after 7 days",
     about: "After the last member was upgraded, the cluster waits this long before it raises its feature level, which " +
       "ends the possibility of a rollback. The longest wait of all members counts. With never, only kvraft upgrade " +
       "finalize does it." },
@@ -222,13 +237,13 @@ const membership = {
   peerUrls: { is: memberUrls((url) => parsePeerUrl(url) !== undefined || isSocketUrl(url)), unset: "none",
     about: "The peer URLs in the list of members, such as [https://db1:2380]. With them, only peer ports are dialled." },
   clientUrls: { is: memberUrls(isClientUrl), unset: "etcd.advertise", about: "The client URLs in the list of members." },
-  state: { is: word(["new", "existing"]), default: "new",
+  state: { is: word(["new", "existing"]), default: "new", without: "a new cluster",
     about: "With existing, an empty data directory claims the member that etcdctl member add has reserved." },
   formation: { is: word(["all", "majority"]), default: "all",
     about: "With majority, a new cluster forms without the absent servers, which join later." },
-  token: { is: clusterToken, default: "",
+  token: { is: clusterToken, default: "", without: "that any token matches",
     about: "A new or restored server waits while the others have another token. An empty one matches any." },
-  reservedOnly: { is: flag, default: false,
+  reservedOnly: { is: flag, default: false, without: "that a server joins without a reservation",
     about: "A server joins only with a reservation, or to replace its lost member." },
   healthyFor: { is: duration(0, hour), default: 0,
     about: "Adding and removing members counts only the voters that have been connected for so long." },
@@ -253,16 +268,19 @@ const tracing = {
 } satisfies SettingRows;
 
 export const serverSettings = {
-  me: { unset: "0 with one server; required with more",
+  me: { unset: "0 with one server; required with more", without: "the first server",
     about: "This server's index in servers, from 0. With hostname, it is the entry whose name or ip is the machine's host " +
       "name, or else one of its addresses." },
   servers: { mistakes: ["port", "host", "ip", "address", "nodes", "peers", "endpoints"], unset: "none; it is required",
+    without: "no servers",
     about: "All servers, at most 15, in the same order on each. An entry is host:port, or a mapping with ip (or a host " +
       `name) and port. A missing port is ${defaultServerPort}. A mapping may also have a name for messages and commands, ` +
       "and a peerPort that only members use." },
   listen: { is: by(readListen), mistakes: ["bind"], unset: "this server's ip and port",
+    without: "this server's ip and port",
     about: 'The local address for clients. 0.0.0.0:5001 and "[::]:5001" mean all interfaces.' },
   peerListen: { is: peerAddresses, fields: ["peerListen", "morePeerListen"], unset: "this server's ip and peerPort",
+    without: "this server's ip and peerPort",
     about: "The local address for members, or a list of them." },
   http: { keys: http, example: "8001",
     about: "The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form " +
@@ -270,7 +288,7 @@ export const serverSettings = {
   etcd: { keys: etcd, example: "2379",
     about: "The port for etcd's API (docs/etcd.md). It uses the setting tls. The short form etcd: 2379 listens on " +
       "loopback, and etcd: HOST:PORT on that address." },
-  secure: { is: flag, since: "0.16.0", unset: "none; it is required beyond loopback",
+  secure: { is: flag, since: "0.16.0", unset: "none; it is required beyond loopback", without: "an open server",
     about: "With true, all traffic is encrypted and every client must log in, which needs only clusterKey " +
       "(docs/security.md). With false, whoever reaches a port may use it, unless tls or authentication restricts that." },
   certificateHosts: { is: hosts, since: "0.16.0", unset: "none",
@@ -285,6 +303,7 @@ export const serverSettings = {
     about: "The file with a key that authenticates members, or a list: the first is used, and all are accepted. Turning " +
       "it on or off needs a restart." },
   dataDir: { is: path, mistakes: ["dir", "path"], unset: "data/server1 for me 0, and so on",
+    without: "a new database in the working directory",
     about: "The data directory, relative to the working directory." },
   auditLog: { is: by(readPathOrNone), default: "none", without: "no audit log",
     about: "A file with one line of JSON for each change of users or members, and each refusal " +
@@ -306,7 +325,7 @@ export const serverSettings = {
     about: "error, warn, info or debug." },
   logFormat: { is: word(["text", "json"]), default: "text", about: "text, or json for one object on each line." },
   slowRequest: { is: duration(0, hour), default: 500, about: "A request that takes this long is logged. 0 logs none." },
-  levelMax: { is: whole(8, 65_535), default: 65_535,
+  levelMax: { is: whole(8, 65_535), default: 65_535, without: "the highest feature level",
     about: "As the leader, this server raises the feature level no further. For a rollback, use upgrade.finalizeAfter " +
       "instead." },
   upgrade: { keys: upgrade, example: "{finalizeAfter: 7d}",
@@ -332,6 +351,7 @@ export const serverSettings = {
     about: "Hashes new passwords by bcrypt with this cost (4 to 14), so that etcd can use them. Only 72 bytes of each " +
       "count." },
   logTo: { is: list("stderr, stdout, or paths of files", (text) => text || undefined), unset: "stderr",
+    without: "that the log goes to stderr",
     about: "stderr, stdout, the path of a file, or a list of these." },
   notifyWhen: { is: word(["listening", "ready"]), default: "listening",
     about: "When systemd hears that a unit with Type=notify has started: listening, or ready to answer requests." },

@@ -228,16 +228,18 @@ export class Mapping {
 
   /**
    * Records a problem if `key` has no value, although its line or its variable is there, as a template leaves them. An
-   * explicit `null` is a decision. `effect` says what the missing value would mean.
+   * explicit `null` is a decision, and a source that overrides the empty one makes it harmless. `effect` says what the
+   * missing value would mean.
    */
   refuseEmpty(key: string, effect: string): void {
-    if (this.#find(key) !== undefined) return;
     const [path, line] = [this.pathOf(key), this.#withoutValue(key)?.line];
+    if (this.#source.given.find(path) !== undefined) return;
     const found = `no value, which would mean ${effect}`;
     if (line !== undefined)
       this.problems.add(line, path, found, "a value, or remove the line if you mean that");
-    if (this.#source.given.isEmpty(path))
-      this.problems.add(variableOf(path), path, found, "a value, or unset the variable if you mean that");
+    if (!this.#source.given.isEmpty(path)) return;
+    const instead = this.#ofFile(key) === undefined ? found : "no value, which would mean that of the file";
+    this.problems.add(variableOf(path), path, instead, "a value, or unset the variable if you mean that");
   }
 
   /** Like `refuseEmpty`, for a section without any value. That includes `{}`. */

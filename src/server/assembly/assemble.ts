@@ -1,8 +1,9 @@
 /** The one place that puts a server together. It loads the code of a port, of backups or of tracing only if that is set. */
 
+import type { Address } from "../../address/address.ts";
 import { tcpUrlsOf } from "../../address/listen-url.ts";
 import type { ServerConfig } from "../../config/config.ts";
-import { refuseOpenPorts } from "../../config/exposure.ts";
+import { isNamedLoopback, refuseOpenPorts } from "../../config/exposure.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
@@ -13,6 +14,7 @@ import { inDialect, KvraftError } from "../../lib/error.ts";
 import { holdsData, isFlat } from "../../offline/layout.ts";
 import { followMemberIndex, refuseSibling } from "../../offline/member-index.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
+import { listenUrlsOf } from "../server-ports.ts";
 import { withStandbyServers } from "../standby-url.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { lookUpOwnNames, warnOfLocalName } from "../start/own-names.ts";
@@ -39,15 +41,20 @@ export async function assembleServer(
   const { env = realEnv(), log = () => {} } = options;
   let config = withDirectory(given, given.dataDir);
   try {
-    refuseOpenPorts(config, () => holdsData(env.disk, config.dataDir));
-    const keys = await checkBackups(config);
     await lookUpOwnNames(env, config, stopsPreparing);
+    checkExposure(env, config);
+    const keys = await checkBackups(config);
     config = withDirectory(given, await prepareDirectory(env, config, log, stopsPreparing));
     await refuseSibling(env, config);
     return await startParts(config, { ...options, env, log }, keys, stopsPreparing);
   } catch (error) {
     throw error instanceof KvraftError ? inDialect(error, config.dialect) : error;
   }
+}
+
+function checkExposure({ disk, net }: Env, config: ServerConfig): void {
+  const ipsOf = (address: Address) => net.ownNames?.addressesOf(address) ?? [];
+  refuseOpenPorts(config, () => holdsData(disk, config.dataDir), ipsOf);
 }
 
 function withDirectory(config: ServerConfig, dataDir: string): ServerConfig {
@@ -125,7 +132,8 @@ export async function checkServer(
   log: NonNullable<KVServerOptions["log"]>,
 ): Promise<void> {
   const env = realEnv();
-  refuseOpenPorts(config, () => holdsData(env.disk, config.dataDir));
+  await env.net.ownNames?.lookUp(tcpUrlsOf(listenUrlsOf(config)).filter(isNamedLoopback), []);
+  checkExposure(env, config);
   withStandbyServers(config);
   try {
     await checkDirectory(env.disk, config);

@@ -286,6 +286,19 @@ describe.skipIf(!canMakeMachines)("without secure: true", () => {
     expect(await db1.run("kvraft server kvraft.yml; echo $?")).toMatch(/the file has secure: true.*\n2\n$/s);
   }, 60_000);
 
+  test("a name below localhost counts as loopback only where it leads there", async () => {
+    const { db1 } = await secureMachines();
+    await db1.run("printf '10.9.0.1 far.localhost\\n127.0.0.1 near.localhost\\n' >> /etc/hosts");
+    db1.write("far.yml", "servers: [far.localhost]\ndataDir: data\n");
+    for (const flag of ["--check-config", ""])
+      expect(await db1.run(`timeout 30 kvraft server far.yml ${flag}; echo $?`)).toMatch(
+        /reach far.localhost:5001.*\n2\n$/s,
+      );
+    db1.write("kvraft.yml", "servers: [near.localhost]\ndataDir: data\n");
+    await db1.start();
+    expect(await db1.run(`kvraft put a 1 ${patiently}`)).toBe("OK\n");
+  }, 90_000);
+
   test("authentication cannot be bypassed by joining", async () => {
     const { db1, db2, db3 } = await secureMachines();
     const enable = "echo pw | kvraft user add root; kvraft user grant root admin; kvraft auth enable";

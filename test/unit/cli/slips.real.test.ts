@@ -45,11 +45,11 @@ test.each([
 test("a setting without a value gets a warning", () => {
   const warningsOf = (line: string) =>
     parseServerConfig(`me: 0\nservers: [{ip: 127.0.0.1, port: 5001}]\n${line}\n`, "n.yml").warnings;
-  expect(warningsOf("dataDir:")).toEqual([
-    expect.stringContaining("n.yml:3: dataDir has no value, so the default is used"),
+  expect(warningsOf("logLevel:")).toEqual([
+    expect.stringContaining("n.yml:3: logLevel has no value, so the default is used"),
   ]);
-  expect(warningsOf("limits:\n  quotaBytes:")).toEqual([
-    expect.stringContaining("n.yml:4: limits.quotaBytes has no value"),
+  expect(warningsOf("limits:\n  keyBytes:")).toEqual([
+    expect.stringContaining("n.yml:4: limits.keyBytes has no value"),
   ]);
   expect(warningsOf("dataDir: null")).toEqual([]);
 });

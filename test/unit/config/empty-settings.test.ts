@@ -55,11 +55,30 @@ test("an empty value in braces, and an empty text, are refused too", () => {
 
 test("an empty value is accepted if it switches nothing off, and so is an explicit null", () => {
   expect(parse("clusterKey:\n", { KVRAFT_CLUSTERKEY: "key" }).clusterKey).toEqual(["key"]);
-  expect(parse("clusterKey: key\n", { KVRAFT_CLUSTERKEY: "" }).clusterKey).toEqual(["key"]);
   expect(parse("backup:\n", { KVRAFT_BACKUP_TO: "backups" }).backup?.to).toBe("backups");
-  const unused = { KVRAFT_BACKUP_KEYFILE: "", KVRAFT_TLS_CRL: "", KVRAFT_LOGLEVEL: "" };
+  const unused = {
+    KVRAFT_BACKUP_KEYFILE: "",
+    KVRAFT_TLS_CRL: "",
+    KVRAFT_LOGLEVEL: "",
+    KVRAFT_BACKUP_KEEP: "",
+    KVRAFT_ETCD_WALDIR: "",
+  };
   expect(parse("limits:\nhttp:\ntls: null\nclusterKey: ~\nbackup: null\nhistory: {}\n", unused)).toEqual(
     parse(""),
+  );
+});
+
+test("an empty variable is not passed over in favour of the file", () => {
+  expect(() => parse("dataDir: /old\n", { KVRAFT_DATADIR: "" })).toThrow("which would mean that of the file");
+});
+
+test("an empty token in quotes matches any", () => {
+  expect(parse('membership: {token: ""}').membership).toEqual({ token: "" });
+});
+
+test.each(["ca", "cert", "key"])("an empty tls.%s in the file of a client is refused", (key) => {
+  expect(() => parseClientConfig(`servers: [db1:5001]\ntls:\n  ${key}:\n`, "c.yml")).toThrow(
+    `c.yml:3: tls.${key}: found no value`,
   );
 });
 

@@ -33,7 +33,8 @@ test("a flag overrides a variable, and a variable overrides the file", () => {
     me: 2,
     dataDir: "data/server3",
   });
-  expect(parsed(file, { KVRAFT_ME: "" }).config.me).toBe(0);
+  expect(parsed(file, { KVRAFT_ME: "" }, { me: "2" }).config.me).toBe(2);
+  expect(parsed(file, { KVRAFT_LIMITS_CONNECTIONS: "" }).config.limits.connections).toBe(10);
   const { config } = parsed(file, { KVRAFT_LIMITS_KEYBYTES: "1KiB", KVRAFT_SERVERS_1_PORT: "7" });
   expect(config.limits).toEqual({ ...defaultLimits, connections: 10, keyBytes: 1024 });
   expect(config.servers[1]).toEqual({ host: "b", port: 7 });

@@ -1,11 +1,13 @@
 import { expect, test } from "bun:test";
 import { certifiedHostsOf, refuseOpenPorts } from "../../../src/config/exposure.ts";
+import { GivenSettings } from "../../../src/config/given-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { ownServer } from "../../../src/replica/members/profile.ts";
 
 const secure = "secure: true\nclusterKey: k\n";
 const configOf = (text) => parseServerConfig(text, "n.yml").config;
-const start = (text) => () => refuseOpenPorts(configOf(text), () => false);
+const ipsOf = ({ host }) => (host === "far.localhost" ? ["127.0.0.1", "10.9.0.1"] : ["127.0.1.1", "::1"]);
+const start = (text) => () => refuseOpenPorts(configOf(text), () => false, ipsOf);
 const mutual = "tls: {cert: c, key: k, clientCa: a}\n";
 
 test.each([
@@ -21,6 +23,11 @@ test.each([
 
 test.each([
   ["servers: [db1]", "db1:5001"],
+  ["servers: [far.localhost]", "far.localhost:5001"],
+  ["servers: [localhost]\nhttp: far.localhost:8001", "far.localhost:8001"],
+  [`servers: [db1]\n${secure}etcd: {listen: 'http://far.localhost:2379'}`, "without TLS"],
+  [`servers: [db1]\n${secure}insecurePeers: yes`, "only without secure: true"],
+  ["servers: [db1]\nhttp: 8001", "clusterKey: /path/to/cluster.key"],
   ["servers: [db1]\nclusterKey: k\ntls: {cert: c, key: k}", "db1:5001"],
   ["servers: [localhost]\nhttp: 0.0.0.0:8001", "0.0.0.0:8001"],
   ["servers: [localhost]\netcd: 0.0.0.0:2379", "0.0.0.0:2379"],
@@ -35,6 +42,17 @@ test.each([
     "verify each other",
   ],
 ])("is refused: %j", (text, reason) => expect(start(text)).toThrow(reason));
+
+test.each(["true", "yes", "On", '"TRUE"', "ture"])(
+  "KVRAFT_SECURE=false cannot override secure: %s",
+  (word) => {
+    const [text, given] = [
+      `servers: [db1]\nsecure: ${word}\nclusterKey: k`,
+      new GivenSettings({ KVRAFT_SECURE: "false" }),
+    ];
+    expect(() => parseServerConfig(text, "n.yml", given)).toThrow("unset the variable");
+  },
+);
 
 test("a secure server advertises TLS for etcd's API, and has each advertised host in its certificate", () => {
   const config = configOf(

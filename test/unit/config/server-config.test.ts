@@ -158,8 +158,8 @@ servers:
   });
 
   test("may leave a key or a section without a value", () => {
-    const { config } = parseServerConfig(`me: 0\n${three}dataDir:\ntimings:\nlimits:\n`, "n.yml");
-    expect(config.dataDir).toBe("data/server1");
+    const { config } = parseServerConfig(`me: 0\n${three}logLevel:\ntimings:\nlimits:\n`, "n.yml");
+    expect(config.logLevel).toBe("info");
     expect(config.timings).toEqual(defaultTimings);
   });
 
