@@ -7,8 +7,8 @@ import {
 } from "../address/address.ts";
 import type { ClientUrl } from "../client/client-url.ts";
 import {
+  checkVariables,
   defaultServers,
-  urlOfVariables,
   withoutHttpSchemes,
   withUrlTls,
 } from "../client/connection-rules.ts";
@@ -25,7 +25,7 @@ import { resolveTls } from "./cert/tls-flags.ts";
 import { configText } from "./config-text.ts";
 import type { Context, Settings } from "./context.ts";
 import type { KeyHolder } from "./key-holder.ts";
-import { namedSecureServer, ownSecureServer } from "./secure-server.ts";
+import { namedSecureServer, ownSecureServer, unusableFileError } from "./secure-server.ts";
 
 /** The servers to ask and the time limit of a request. */
 export interface Endpoints {
@@ -59,7 +59,7 @@ export const startAdvice = [
  * 1. --endpoints
  * 2. the file of --config
  * 3. KVRAFT_URL or KVRAFT_ENDPOINTS
- * 4. ./kvraft.client.yml
+ * 4. ./kvraft.client.yml, which must not be another user's
  * 5. kvraft/client.yml below $XDG_CONFIG_HOME or ~/.config
  * 6. the configuration of a secure server on this machine (secure-server.ts)
  * 7. 127.0.0.1:5001 to 5003
@@ -93,8 +93,15 @@ async function findEndpoints(
   record: GivenSettings,
 ): Promise<Endpoints> {
   const { configPath } = settings;
+  const url = checkVariables(context.environment, {
+    URL: configPath,
+    ENDPOINTS: configPath ?? settings.endpoints,
+    USER: settings.user,
+    CACERT: settings.tls?.ca,
+    CERT: settings.tls?.cert,
+    KEY_FILE: settings.tls?.key,
+  });
   const listed = listedEndpoints(context, settings);
-  const url = configPath === undefined ? urlOfVariables(context.environment) : undefined;
   // The file may be a pipe, which can be read only once.
   const content = configPath === undefined ? undefined : context.readFile(configPath, configBytesMax);
   const withFile = content === undefined ? context : { ...context, readFile: () => content };
@@ -113,6 +120,7 @@ async function findEndpoints(
   // Whoever gives a certificate, or a CA and a user, does not mean the key.
   const hasLogin = tls !== undefined && (tls.cert ?? givenUser(context, settings)) !== undefined;
   const keyHolder = hasLogin ? undefined : secure?.keyHolder(named === undefined && listed !== undefined);
+  if (keyHolder !== undefined && givenUser(context, settings) === undefined) refuseHalfLogin(context, tls);
   if (listed?.needsTls && (tls ?? keyHolder) === undefined)
     throw new KvraftError(
       "USAGE",
@@ -126,6 +134,20 @@ async function findEndpoints(
     };
   const backupKeyFile = (secure ?? file?.config)?.backupKeyFile;
   return { servers, source, backupKeyFile, ...common, ...(url && { url }), ...(keyHolder && { keyHolder }) };
+}
+
+/** Throws a KvraftError (USAGE) for a secret whose owner is not named. The cluster key would take its place. */
+function refuseHalfLogin({ environment }: Context, tls: ClientTlsConfig | undefined): void {
+  const refusal = (why: string) => new KvraftError("USAGE", `Cannot choose the login: ${why}`);
+  const name = (["KVRAFT_PASSWORD", "KVRAFT_PASSWORD_FILE"] as const).find((each) => environment[each]);
+  if (name !== undefined)
+    throw refusal(
+      `${name} is set, but no user; give --user or KVRAFT_USER, or unset it to use the cluster key`,
+    );
+  if (tls?.key !== undefined)
+    throw refusal(
+      "a private key is given, but no certificate; give --cert or KVRAFT_CERT, or leave it out to use the cluster key",
+    );
 }
 
 export function givenUser({ environment }: Context, settings: Settings): string | undefined {
@@ -189,8 +211,7 @@ function listedEndpoints(
   const variable = settings.configPath === undefined ? context.environment.KVRAFT_ENDPOINTS : undefined;
   const [text, source] =
     settings.endpoints !== undefined ? [settings.endpoints, "--endpoints"] : [variable, "KVRAFT_ENDPOINTS"];
-  // Treat an empty KVRAFT_ENDPOINTS as unset, as shell users expect. An empty --endpoints fails in `parseEndpointList`.
-  if (text === undefined || (text === "" && settings.endpoints === undefined)) return undefined;
+  if (!text) return undefined;
   const { addresses, needsTls } = withoutHttpSchemes(text);
   return { servers: parseEndpointList(addresses, source), source, needsTls };
 }
@@ -226,7 +247,10 @@ async function readConfigFile(
       if (!isClosedDirectory(owner)) throw error;
       return undefined;
     });
-    if (config !== undefined) return { path, config };
+    if (config === undefined) continue;
+    const problem = owner === "." ? (await import("./file-owner.ts")).problemOfOwner(path) : undefined;
+    if (problem !== undefined) throw unusableFileError(path, problem);
+    return { path, config };
   }
   return undefined;
 }

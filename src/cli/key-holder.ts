@@ -1,9 +1,9 @@
 /** Lets a command that can read the configuration and the key of a secure server act as the key's holder. */
-import { readFileSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { isLoopbackAddress } from "../address/address.ts";
 import { isServerFile } from "../config/client-config.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { isNamedLoopback } from "../config/exposure.ts";
 import { GivenSettings } from "../config/given-settings.ts";
 import { placesOfHost } from "../config/own-place.ts";
 import { parseServerConfig } from "../config/server-config.ts";
@@ -14,6 +14,7 @@ import type { DialCredentials } from "../rpc/dial-credentials.ts";
 import { ClusterKeyFiles } from "../server/security/cluster-key-files.ts";
 import { DerivedTls } from "../server/security/derived-tls.ts";
 import type { Context } from "./context.ts";
+import { problemOfOwner } from "./file-owner.ts";
 
 export interface KeyHolder {
   readonly credentials: DialCredentials;
@@ -29,18 +30,19 @@ export function secureConfigOf(
   text: string | undefined,
   path: string,
 ): ServerConfig | undefined {
-  if (text !== undefined && !isServerFile(text)) return undefined;
+  if (text !== undefined && !isServerFile(text, path)) return undefined;
   // No setting that a command uses depends on `me`, and the file may be that of another machine.
   const given = new GivenSettings({ ...context.environment }, new Map([["me", "0"]]), "", context.homeDir);
   const { config } = parseServerConfig(text, path, given);
   return config.secure ? config : undefined;
 }
 
-/** Whether a file that nobody has named may be used. Another user's file could name that user's servers. */
-export function isOwnServerFile(path: string, { servers }: ServerConfig): boolean {
-  const isListed = placesOfHost(servers, hostname(), ownIps).length > 0 || servers.some(isLoopbackAddress);
-  const { uid } = statSync(path);
-  return isListed && (uid === 0 || uid === process.getuid?.() || uid === serviceUid());
+/** Returns why the file of a secure server must not be used unless it is named, or undefined. */
+export function problemOfServerFile(path: string, { servers }: ServerConfig): string | undefined {
+  const isListed =
+    placesOfHost(servers, hostname(), ownIps).length > 0 ||
+    servers.some((server) => isLoopbackAddress(server) || isNamedLoopback(server));
+  return problemOfOwner(path) ?? (isListed ? undefined : "it lists only other machines");
 }
 
 /** Throws a KvraftError (CONFIG) if a key cannot be read. */
@@ -57,8 +59,4 @@ export function keyHolderOf({ clusterKey = [], tls }: ServerConfig): KeyHolder {
         "set KVRAFT_URL, or give --user with --cacert",
     );
   }
-}
-
-function serviceUid(): number {
-  return Number(/^kvraft:[^:]*:(\d+):/m.exec(readFileSync("/etc/passwd", "utf8"))?.[1]);
 }

@@ -1,6 +1,7 @@
 /** Finds the configuration of a secure server for a command. The parser is loaded only if a file may be one. */
 import { type Address, placeOf } from "../address/address.ts";
 import { configBytesMax, type ServerConfig } from "../config/config.ts";
+import { isClosedDirectory } from "../env/disk/read-given-file.ts";
 import { KvraftError } from "../lib/error.ts";
 import { configText } from "./config-text.ts";
 import type { Context } from "./context.ts";
@@ -14,41 +15,95 @@ export interface SecureServer {
   keyHolder(isOptional: boolean): KeyHolder | undefined;
 }
 
+const localPath = "kvraft.yml";
 /** Where `init` and the packages put a server's configuration. */
-export const usualPaths: readonly string[] = ["kvraft.yml", "/etc/kvraft/kvraft.yml"];
+export const usualPaths: readonly string[] = [localPath, "/etc/kvraft/kvraft.yml"];
 
 /** Returns the server of the file that --config names, if it is secure. */
 export async function namedSecureServer(context: Context, path: string): Promise<SecureServer | undefined> {
-  const config = await secureConfigAt(context, path);
+  const content = await context.readFile(path, configBytesMax);
+  const config = content && (await secureConfigIn(context, configText(content, path), path));
   return config && serverOf(config, path);
 }
 
 /**
  * Returns the secure server that runs on this machine, from its file or its variables. With `wanted`, it must list all of
- * these servers.
+ * these servers, so a configuration that cannot be used is passed over. Otherwise the next one could be that of another
+ * cluster, and a KvraftError is thrown.
  */
 export async function ownSecureServer(
   context: Context,
-  wanted: readonly Address[] = [],
+  wanted?: readonly Address[],
 ): Promise<SecureServer | undefined> {
-  for (const path of [...usualPaths, ...(context.environment["KVRAFT_SERVERS"] ? [undefined] : [])]) {
-    // Nobody has named the file, so it must not stop a command that is meant for other servers.
-    const config = await secureConfigAt(context, path).catch(ignoreKvraftError);
-    if (config === undefined) continue;
-    if (path !== undefined && !(await import("./key-holder.ts")).isOwnServerFile(path, config)) continue;
-    const places = config.servers.map(placeOf);
-    if (wanted.every((address) => places.includes(placeOf(address))))
-      return serverOf(config, path ?? "KVRAFT_SERVERS");
+  const variable = context.environment["KVRAFT_SERVERS"];
+  const areServersNamed = wanted !== undefined || Boolean(variable);
+  let unusable: KvraftError | undefined;
+  let hasOpenFile = false;
+  for (const path of [...usualPaths, ...(variable === undefined ? [] : [undefined])]) {
+    const found = await ownConfigAt(context, path);
+    const source = path ?? "KVRAFT_SERVERS";
+    if (found === "open") hasOpenFile ||= path === localPath;
+    else if (found instanceof KvraftError) {
+      unusable ??= found;
+      if (!areServersNamed) break;
+    } else if (found !== undefined) {
+      if (hasOpenFile && !areServersNamed)
+        throw unusableFileError(localPath, `it is not that of a secure server, and ${source} is`);
+      const places = found.servers.map(placeOf);
+      if (wanted?.every((address) => places.includes(placeOf(address))) !== false)
+        return serverOf(found, source);
+    }
   }
+  if (unusable !== undefined && wanted === undefined) throw unusable;
   return undefined;
 }
 
-async function secureConfigAt(context: Context, path: string | undefined): Promise<ServerConfig | undefined> {
-  const content = path === undefined ? undefined : await context.readFile(path, configBytesMax);
-  if (path !== undefined && content === undefined) return undefined;
-  const text = content && configText(content, path!);
-  if (!context.environment["KVRAFT_SECURE"] && !/\bsecure["']?\s*:/.test(text ?? "")) return undefined;
-  return (await import("./key-holder.ts")).secureConfigOf(context, text, path ?? "the environment");
+/** The error for a configuration that a command has found by itself. */
+export function unusableFileError(path: string, problem: string): KvraftError {
+  return new KvraftError(
+    "USAGE",
+    `Cannot choose the cluster by ${path.startsWith("/") ? path : `./${path}`}: ${problem}\n` +
+      "To say which cluster you mean, give -c FILE or -e HOST:PORT",
+  );
+}
+
+/** Reads a configuration that nobody has named. Without `path`, it is that of the variables. */
+async function ownConfigAt(
+  context: Context,
+  path: string | undefined,
+): Promise<ServerConfig | "open" | KvraftError | undefined> {
+  try {
+    if (path === undefined) return await secureConfigIn(context, undefined, "the environment");
+    const content = await context.readFile(path, configBytesMax).catch((error: unknown) => {
+      // The system's file is closed to ordinary users, and `sudo -u` keeps a working directory that may be closed.
+      if (path === localPath && !isClosedDirectory(".")) throw error;
+      return ignoreKvraftError(error);
+    });
+    if (content === undefined) return undefined;
+    const config = await secureConfigIn(context, configText(content, path), path);
+    if (config === undefined) return "open";
+    const problem = (await import("./key-holder.ts")).problemOfServerFile(path, config);
+    return problem === undefined ? config : unusableFileError(path, problem);
+  } catch (error) {
+    if (!(error instanceof KvraftError)) throw error;
+    return path === undefined ? error : unusableFileError(path, error.message);
+  }
+}
+
+async function secureConfigIn(
+  context: Context,
+  text: string | undefined,
+  path: string,
+): Promise<ServerConfig | undefined> {
+  if (!mayBeSecure(text ?? "", context.environment["KVRAFT_SECURE"])) return undefined;
+  return (await import("./key-holder.ts")).secureConfigOf(context, text, path);
+}
+
+/** A key without the setting `secure` counts too, because the setting may be misspelt. */
+function mayBeSecure(text: string, variable: string | undefined): boolean {
+  const values = [...text.matchAll(/\bsecure["']?\s*:\s*(\w*)/gi)].map(([, value]) => value);
+  if (variable !== undefined) values.push(variable);
+  return values.length === 0 ? /\bclusterKey\b/.test(text) : values.some((value) => value !== "false");
 }
 
 async function serverOf(config: ServerConfig, source: string): Promise<SecureServer> {

@@ -19,11 +19,15 @@ export interface ClientUrl {
 
 /** Whether the text has more than addresses. */
 export function hasLoginOrTls(text: string): boolean {
-  return /^\s*(kvrafts:\/\/|kvraft:\/\/.*@)/is.test(text);
+  return /^\s*["']?(kvrafts:\/\/|kvraft:\/\/.*@)/is.test(text);
 }
 
 /** Throws TypeError if the text is no such URL. */
 export function parseClientUrl(text: string): ClientUrl {
+  if (/^\s*["']/.test(text))
+    throw invalid(
+      "it begins with a quote; remove the quotes, which docker run --env-file and some other tools keep",
+    );
   const [, secure, login, hosts, query] =
     /^kvraft(s?):\/\/(?:([^@/?]*)@)?([^@/?]+)\/?(?:\?([^@]*))?$/i.exec(text.trim()) ?? [];
   if (hosts === undefined)

@@ -1,4 +1,4 @@
-/** Reads the command line's environment variables for `makeKVClientFromEnv`. An empty variable counts as unset. */
+/** Reads the command line's environment variables for `makeKVClientFromEnv`. */
 import { type Address, defaultServerPort, parseAddress, splitServers } from "../address/address.ts";
 import { passwordBytesMax } from "../api/calls/users.ts";
 import { misspeltClientVariables } from "../config/given-settings.ts";
@@ -8,10 +8,10 @@ import { KvraftError, messageOf } from "../lib/error.ts";
 import { checkServers } from "./arguments/given-options.ts";
 import type { KVClientOptions, LoginOptions, TlsOptions } from "./client-options.ts";
 import {
+  checkVariables,
   defaultServers,
   mergedTls,
   passwordIn,
-  urlOfVariables,
   usablePassword,
   withoutHttpSchemes,
   withUrlTls,
@@ -27,7 +27,15 @@ export function clientArgumentsOf(
   for (const { name, near } of misspeltClientVariables(variables))
     warn("KVRAFT_UNKNOWN_VARIABLE", `${name} is no variable of kvraft; did you mean ${near}?`);
   const variable: Variable = (name) => variables[name] || undefined;
-  const url = urlOfVariables(variables);
+  const { token, user = token, password = token } = options;
+  const url = checkVariables(variables, {
+    USER: user,
+    PASSWORD: password,
+    PASSWORD_FILE: password,
+    CACERT: options.tls,
+    CERT: options.tls,
+    KEY_FILE: options.tls,
+  });
   const tls = options.tls ?? tlsOf(variables);
   const merged = { ...options, ...loginOf(variable, options), tls };
   if (url !== undefined) {

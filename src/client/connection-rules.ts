@@ -12,12 +12,55 @@ export const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) 
   port,
 }));
 
-/** Returns the content of KVRAFT_URL, if that is set. Throws a KvraftError (USAGE) if it cannot be used. */
-export function urlOfVariables(
-  variables: Readonly<Record<`KVRAFT_${string}`, string | undefined>>,
+type Variables = Readonly<Record<`KVRAFT_${string}`, string | undefined>>;
+
+/** The variables that choose the cluster or the login, without their prefix. */
+const choosing = [
+  "URL",
+  "ENDPOINTS",
+  "USER",
+  "PASSWORD",
+  "PASSWORD_FILE",
+  "CACERT",
+  "CERT",
+  "KEY_FILE",
+] as const;
+type Choosing = (typeof choosing)[number];
+
+/**
+ * Checks the variables, and returns the content of KVRAFT_URL, if that is used. `overrides` has the flags or options that
+ * take the place of a variable. Throws a KvraftError (USAGE) if a variable that counts cannot be used. That includes an
+ * empty one: it is most often a failed substitution, and the next source may be another cluster, or the administrator's key.
+ */
+export function checkVariables(
+  variables: Variables,
+  overrides: Readonly<Partial<Record<Choosing, unknown>>>,
 ): ClientUrl | undefined {
-  const text = variables["KVRAFT_URL"];
-  if (!text) return undefined;
+  const textOf = (name: Choosing) =>
+    overrides[name] === undefined ? variables[`KVRAFT_${name}`] : undefined;
+  const url = textOf("URL") ? urlOf(textOf("URL")!, variables) : undefined;
+  const hasPassword = Boolean(textOf("PASSWORD") || textOf("PASSWORD_FILE"));
+  const replaced = [...(url ? replacedBy(url) : []), ...(hasPassword ? ["PASSWORD", "PASSWORD_FILE"] : [])];
+  const empty = choosing.find((name) => textOf(name) === "" && !replaced.includes(name));
+  if (empty !== undefined)
+    throw new KvraftError("USAGE", `Cannot use KVRAFT_${empty}: it is empty; give it a value, or unset it`);
+  if (/[\r\n]/.test(textOf("USER") ?? ""))
+    throw new KvraftError(
+      "USAGE",
+      "Cannot use KVRAFT_USER: it has a line break; remove that from the file or the Secret that sets it",
+    );
+  return url;
+}
+
+function replacedBy({ login, tls }: ClientUrl): string[] {
+  return [
+    "ENDPOINTS",
+    ...(login ? ["USER", "PASSWORD", "PASSWORD_FILE"] : []),
+    ...(tls?.ca ? ["CACERT", "INSECURE_SKIP_VERIFY"] : []),
+  ];
+}
+
+function urlOf(text: string, variables: Variables): ClientUrl {
   const fail = (why: string) => new KvraftError("USAGE", `Cannot use KVRAFT_URL: ${why}`);
   let url: ClientUrl;
   try {
@@ -25,12 +68,7 @@ export function urlOfVariables(
   } catch (error) {
     throw fail(messageOf(error).replace(/^.*?: /, ""));
   }
-  const replaced = [
-    "ENDPOINTS",
-    ...(url.login ? ["USER", "PASSWORD", "PASSWORD_FILE"] : []),
-    ...(url.tls?.ca ? ["CACERT", "INSECURE_SKIP_VERIFY"] : []),
-  ];
-  const other = replaced.find((name) => variables[`KVRAFT_${name}`]);
+  const other = replacedBy(url).find((name) => variables[`KVRAFT_${name}`]);
   if (other !== undefined) throw fail(`KVRAFT_${other} is set too; unset one of them`);
   return url;
 }
@@ -57,7 +95,7 @@ export function withoutHttpSchemes(endpoints: string): { addresses: string; need
  * is KVRAFT_KEY_FILE, because `lock` and `watch` already use KVRAFT_KEY.
  */
 export function mergedTls(
-  variables: Readonly<Record<`KVRAFT_${string}`, string | undefined>>,
+  variables: Variables,
   flags?: ClientTlsConfig,
   file?: ClientTlsConfig,
 ): ClientTlsConfig | undefined {

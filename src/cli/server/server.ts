@@ -228,11 +228,12 @@ async function runServer(
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
     serverLog.closeWith(fault.message);
-    // Exit with status 2 (usage error) for the two faults that mean a wrong setup, even if the server notices them only
+    // Exit with status 2 (usage error) for the faults that mean a wrong setup, even if the server notices them only
     // after it has started:
     // - IDENTITY: the data directory does not match the cluster.
     // - LEVEL: the cluster needs a newer version of kvraft.
-    return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
+    // - USAGE: the cluster key is too weak for a new cluster.
+    return ["IDENTITY", "LEVEL", "USAGE"].includes(fault.code) ? exitStatus.usage : exitStatus.fault;
   } catch (error) {
     if (error !== stopRequest.signal.reason) throw error;
     return exitStatus.done;

@@ -26,9 +26,9 @@ test("the servers come from -e, -c, KVRAFT_ENDPOINTS, the current directory, the
   expect((await openedBy(world, "-c", "c.yml", "-e", "e:5, e:6,e:5"))?.servers).toEqual(["e:5", "e:6"]);
 });
 
-test("XDG_CONFIG_HOME moves the user's file, and an empty KVRAFT_ENDPOINTS is ignored", async () => {
+test("XDG_CONFIG_HOME moves the user's file", async () => {
   const world = new World();
-  world.environment = { KVRAFT_ENDPOINTS: "", XDG_CONFIG_HOME: "/x" };
+  world.environment = { XDG_CONFIG_HOME: "/x" };
   world.files.set("/x/kvraft/client.yml", fileOf(7));
   expect((await openedBy(world))?.servers).toEqual(["f:7"]);
 });
@@ -47,7 +47,7 @@ test("wrong endpoints, and a missing or wrong file, end with status 2", async ()
   world.files.set("latin.yml", Uint8Array.of(0xff));
   const golden: [string[], string][] = [
     [["-e", "a:1,b:"], 'kvraft: Cannot use --endpoints "a:1,b:": "b:" is not a host:port; write it like'],
-    [["-e", ""], 'kvraft: Cannot use --endpoints "": "" is not a host:port'],
+    [["-e", ""], "kvraft: --endpoints is empty"],
     [["-c", "no.yml"], 'kvraft: Cannot read the configuration "no.yml": there is no such file\n'],
     [["-c", "bad.yml"], "kvraft: bad.yml:1: servers: found nothing; wanted a list of 1 to 15 servers"],
     [["-c", "latin.yml"], 'kvraft: Cannot read the configuration "latin.yml": it is not valid UTF-8 text'],

@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { formatAddresses } from "../../../src/address/address.ts";
 import { clientArgumentsOf } from "../../../src/client/client-variables.ts";
 
-test("empty variables give the servers of kvraft dev, and options override the variables", () => {
-  expect(clientArgumentsOf({ KVRAFT_ENDPOINTS: "", KVRAFT_CACERT: "" }, {})).toEqual([
+test("no variables give the servers of kvraft dev, and options override the variables", () => {
+  expect(clientArgumentsOf({}, {})).toEqual([
     [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port })),
     { guessesServers: true },
   ]);
@@ -29,6 +29,9 @@ test.each([
   [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD: "p", KVRAFT_PASSWORD_FILE: "f" }, /unset one/],
   [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD_FILE: "missing" }, /"missing" does not exist/],
   [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD: "p\n" }, /more than one line/],
+  [{ KVRAFT_USER: "ada\r", KVRAFT_PASSWORD: "p\r" }, /KVRAFT_USER: it has a line break/],
+  [{ KVRAFT_URL: '"kvrafts://ada:secret@db1"' }, /^(?!.*secret).*begins with a quote/],
+  [{ KVRAFT_URL: "'kvrafts://ada:secret@db1?ca=x'" }, /^(?!.*secret).*begins with a quote/],
   [{ KVRAFT_CERT: "c" }, /KVRAFT_KEY_FILE/],
   [{ KVRAFT_INSECURE_SKIP_VERIFY: "no" }, /true or false/],
 ])("the variables %j are refused", (variables, message) => {
