@@ -232,6 +232,8 @@ const rules = {
     isShared: true,
   }),
   CertificateExpiring: warning("Replace the file, and send SIGHUP to the server"),
+  ClusterKeyWeak: warning('Follow "Replace a leaked key" in docs/reference/incidents.md', { isShared: true }),
+  KeyFileUnusable: warning("Put the file back. The server keeps what it has read, but could not start again"),
   SnapshotIncomplete: warning('For a complete backup, use "kvraft snapshot save"'),
   BackupKeyMissing: warning("Give this server the backup.keyFile of the other members", ofBackup),
   BackupFailed: warning("Check the backup storage and the setting backup", {

@@ -142,6 +142,7 @@ export class KVServer {
       level,
       join,
       log,
+      checkNewCluster: () => security.checkNewCluster(),
       openSource: () => openSourceOf(env, this.#config, openSource, readFile),
       makeNode: (own) => this.#makeNode(own, join),
       changed: (why, who) => {

@@ -84,6 +84,8 @@ export class HealthObserver {
           security.whyNoPeers === undefined &&
           "Authentication is enabled, but any machine can bypass it by joining as a member",
         CertificateExpiring: security.warnings,
+        ClusterKeyWeak: security.keyWeaknesses,
+        KeyFileUnusable: security.fileProblems,
       },
       knowsLeader: servingNode?.replica.raft.leader !== undefined,
       age: {

@@ -1,8 +1,9 @@
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { looksLikeKey } from "../../lib/text.ts";
 import { type ClusterKeys, nonceBytes } from "../../rpc/key-proof.ts";
+import { weaknessOfKey } from "./weak-key.ts";
 
 /** Returns the content of a file, or undefined if there is no such file. Throws if it cannot be read or is too long. */
 export type ReadFile = (path: string, bytesMax: number) => Bytes | undefined;
@@ -14,6 +15,10 @@ const keyBytesMax = 64 * 1024;
 /** The shared secrets with which members authenticate each other, loaded from the files in the setting `clusterKey`. */
 export class ClusterKeyFiles implements ClusterKeys {
   all: readonly HmacKey[] = [];
+  /** A sentence for each key in use that others could know or guess. */
+  weaknesses: readonly string[] = [];
+  /** Whether the first key is text with a blank at its end, which a copy may have gained unseen. */
+  endsWithBlank = false;
   /** The files that the next `reload` reads. */
   paths: readonly string[];
   readonly #readFile: ReadFile;
@@ -38,16 +43,20 @@ export class ClusterKeyFiles implements ClusterKeys {
   reload(): boolean {
     const before = this.all;
     const after: HmacKey[] = [];
-    for (const secret of this.paths.map((path) => this.#read(path)))
+    const secrets = this.paths.map((path) => this.#read(path));
+    for (const secret of secrets)
       after.push([...before, ...after].find((key) => key.hasSecret(secret)) ?? new HmacKey(secret));
     this.all = after;
+    this.weaknesses = secrets.flatMap((secret, at) => {
+      const why = weaknessOfKey(secret);
+      return why === undefined ? [] : `The ${titleOf(this.paths[at]!)} is no secret, because ${why}`;
+    });
+    this.endsWithBlank = secrets.slice(0, 1).some((secret) => /^[ -~]+[ \t]$/.test(fromUtf8(secret)));
     return after.length !== before.length || after.some((key, at) => key !== before[at]);
   }
 
   #read(path: string): Bytes {
-    // The operator may have configured the key itself instead of its path. Never print a `path` that looks like a key.
-    const shown = looksLikeKey(path) ? "" : ` ${JSON.stringify(path)}`;
-    const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the cluster key${shown}: ${why}`);
+    const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the ${titleOf(path)}: ${why}`);
     const advice =
       "copy it there from another server, or from where you ran init; " +
       'only a new cluster takes a new one, from "kvraft cert key"';
@@ -64,4 +73,9 @@ export class ClusterKeyFiles implements ClusterKeys {
     const length = content.findLastIndex((byte) => byte !== 0x0a && byte !== 0x0d) + 1;
     return content.subarray(0, Math.max(length, keyBytesMin));
   }
+}
+
+/** The operator may have configured the key itself instead of its path, so a `path` that looks like a key is left out. */
+function titleOf(path: string): string {
+  return looksLikeKey(path) ? "cluster key" : `cluster key ${JSON.stringify(path)}`;
 }

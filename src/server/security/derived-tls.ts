@@ -34,6 +34,7 @@ export class DerivedTls {
       serverName: keyHolderServerName,
       untrusted:
         `it has another cluster key than ${JSON.stringify(path)}, or lacks "secure: true"; ` +
+        (this.#keys.endsWithBlank ? "that file ends with a blank, which counts as part of the key; " : "") +
         "copy that file from a working server of the cluster, and check in each server's log that it can read the file",
     };
   }

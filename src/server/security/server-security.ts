@@ -31,6 +31,8 @@ import { problemAsPeer, problemOfOwn, warningsOfHosts } from "./own-certificate.
 
 /** How often the certificate and key files are checked for changes, in ms. */
 const reloadEveryMs = 1000;
+/** A single failed reload may be harmless: the operator may have replaced a certificate, but not yet its key. */
+const failedReloadsMin = 2;
 
 type Link = Pick<Connection, "socket" | "key" | "isOpen" | "remote" | "terminate">;
 
@@ -162,7 +164,7 @@ export class ServerSecurity {
     scope.every(reloadEveryMs, () => {
       for (const link of this.#dialled.keys()) if (!link.isOpen) this.#dialled.delete(link);
       this.#reload(false);
-      this.#warnOfExpiry();
+      this.#logNewWarnings();
     });
   }
 
@@ -249,6 +251,28 @@ export class ServerSecurity {
     ];
   }
 
+  /** Why others could act as the administrator of this secure server. */
+  get keyWeaknesses(): readonly string[] {
+    return this.isSecure ? this.#keys!.weaknesses : [];
+  }
+
+  /** Why files that the server has read cannot be read again, so that its next start would fail. */
+  get fileProblems(): string[] {
+    return [...this.#problems.values()]
+      .filter(({ count }) => count >= failedReloadsMin)
+      .map(({ text }) => text);
+  }
+
+  /** Throws a KvraftError (USAGE) for a weak key. Only a new cluster can take another without a rotation. */
+  checkNewCluster(): void {
+    const [weakness] = this.keyWeaknesses;
+    if (weakness === undefined) return;
+    throw new KvraftError(
+      "USAGE",
+      `Cannot form a secure cluster: ${weakness}; give all servers a key from "kvraft cert key", and start them again`,
+    );
+  }
+
   get #contexts(): (readonly [use: string, TlsFiles["context"]])[] {
     return Object.entries({ tls: this.tls, peerTls: this.#peerTls }).flatMap(([use, files]) =>
       files === undefined ? [] : [[use, files.context] as const],
@@ -309,9 +333,8 @@ export class ServerSecurity {
       const before = this.#problems.get(setting);
       const count = before?.text === error.message ? before.count + 1 : 1;
       this.#problems.set(setting, { text: error.message, count });
-      // A periodic reload logs an error only when it gets the same error for the second time in a row. A single failure may
-      // be harmless: the operator may have replaced a certificate, but not yet its key.
-      if (isAsked || count === 2) this.#log("error", `${error.message}; ${setting} stays as it was`);
+      if (isAsked || count === failedReloadsMin)
+        this.#log("error", `${error.message}; ${setting} stays as it was`);
       return false;
     }
   }
@@ -337,11 +360,11 @@ export class ServerSecurity {
         "Clients use TLS, but the members send all data to each other unencrypted; " +
           worded(advice.encryptPeers, this.#dialect),
       );
-    this.#warnOfExpiry();
+    this.#logNewWarnings();
   }
 
-  #warnOfExpiry(): void {
-    const { warnings } = this;
+  #logNewWarnings(): void {
+    const warnings = [...this.warnings, ...this.keyWeaknesses];
     for (const line of warnings) if (!this.#warned.includes(line)) this.#log("warn", line);
     this.#warned = warnings;
   }

@@ -54,6 +54,8 @@ export interface FormationOptions {
   readonly hasLog: boolean;
   /** Present if the servers are to become a standby. It fills the store, or resolves with undefined if it was stopped. */
   readonly seed?: (() => Promise<Origin | undefined>) | undefined;
+  /** Throws a KvraftError if this server must not propose a cluster without data. */
+  readonly checkNewCluster: () => void;
   /** Returns when the identity is durable. */
   readonly store: (identity: Identity) => void;
   /** Returns a random id. */
@@ -510,6 +512,7 @@ export class Formation {
   /** Stores a new cluster with the state "forming". Its voters are this server and those that have given `replies`. */
   #propose(replies: readonly FormReply[]): void {
     const { servers, newId, level } = this.#options;
+    if (this.#identity.origin === undefined) this.#options.checkNewCluster();
     const voters = [{ ...this.#identity, level }, ...replies];
     if (new Set(voters.map(({ nodeId }) => nodeId)).size < voters.length)
       throw clashingDirectories(this.#options.directory);

@@ -32,7 +32,7 @@ import { ForeignDials } from "../../replica/peers/foreign-dials.ts";
 import { type Hello, noId } from "../../rpc/hello.ts";
 import type { StandbySource } from "../../standby/source.ts";
 import type { Node, NodeOptions } from "../node.ts";
-import { Formation, foundingServers } from "./formation.ts";
+import { Formation, type FormationOptions, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
@@ -56,6 +56,7 @@ export interface NodeLifecycleOptions {
   readonly level: FeatureLevel;
   readonly join: Address | undefined;
   readonly log: Logger;
+  readonly checkNewCluster: FormationOptions["checkNewCluster"];
   readonly makeNode: (
     own: Pick<
       NodeOptions,
@@ -408,6 +409,7 @@ export class NodeLifecycle {
       majority: membership.formation === "majority" && mayReserve && !isStandby ? this.#majority : undefined,
       rejoins,
       hasLog: directory.hasLog,
+      checkNewCluster: this.#options.checkNewCluster,
       seed: isStandby ? () => this.#beginSeed() : undefined,
       store: (identity) => {
         directory.store(identity);
