@@ -32,14 +32,19 @@ export interface PosingMac {
 
 export function poseAsMac(directory: string): PosingMac {
   const [preload, log] = [`${directory}/darwin.js`, `${directory}/flushes`];
-  execFileSync("cc", ["-shared", "-fPIC", "-o", `${directory}/libSystem.B.dylib`, "-xc", "-"], {
-    input: library,
-  });
-  writeFileSync(preload, 'Object.defineProperty(process, "platform", { value: "darwin" });');
+  const standIn = `${directory}/stand-in.so`;
+  // Once a library is loaded, dlopen finds it by its soname, even if that is a path which does not exist.
+  const soname = "-Wl,-soname,/usr/lib/libSystem.B.dylib";
+  execFileSync("cc", ["-shared", "-fPIC", soname, "-o", standIn, "-xc", "-"], { input: library });
+  writeFileSync(
+    preload,
+    `globalThis.standIn = require("bun:ffi").dlopen(${JSON.stringify(standIn)}, { __error: { returns: "ptr" } });
+    Object.defineProperty(process, "platform", { value: "darwin" });`,
+  );
   writeFileSync(log, "");
   return {
     flags: ["--preload", preload],
-    variables: { LD_LIBRARY_PATH: directory, FLUSH_LOG: log },
+    variables: { FLUSH_LOG: log },
     flushed: () => readFileSync(log, "utf8").split("\n").slice(0, -1),
   };
 }

@@ -33,11 +33,12 @@ let thread: FlushThread | undefined;
 /**
  * The source of a function that flushes, and returns 0 or an errno. It is text, because the thread runs it too, and a
  * compiled binary keeps no source of its functions. fcntl is variadic, which bun:ffi cannot express on arm64, but
- * F_FULLFSYNC (51) takes no third argument.
+ * F_FULLFSYNC (51) takes no third argument. The library has its full path, because dyld looks for a bare name in the
+ * working directory, too.
  */
 const fullSyncSource = `(() => {
   const { dlopen, read } = process.getBuiltinModule("bun:ffi");
-  const { symbols } = dlopen("libSystem.B.dylib", {
+  const { symbols } = dlopen("/usr/lib/libSystem.B.dylib", {
     fcntl: { args: ["i32", "i32"], returns: "i32" },
     __error: { args: [], returns: "ptr" },
   });

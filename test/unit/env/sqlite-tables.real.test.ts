@@ -41,7 +41,9 @@ test.each([
   expect(sizes).toEqual([fs.statSync(path).size]);
 });
 
-/** Returns the open descriptors of files below a path, if the system can list them. */
+const canListDescriptors = process.platform === "linux";
+
+/** Returns the open descriptors of files below a path. */
 function descriptorsBelow(path: string): string[] {
   return readdirSync("/proc/self/fd").flatMap((descriptor) => {
     try {
@@ -140,7 +142,7 @@ describe("SqliteTables on real files", () => {
     expect([...new Bun.Glob(`${files}.run*`).scanSync(directory)]).toEqual([]);
   });
 
-  test.if(process.platform === "linux")(
+  test.if(canListDescriptors)(
     "no descriptor stays open after a complete, abandoned or failed build, a close, or a failed open",
     () => {
       const path = newPath();
@@ -304,7 +306,7 @@ console.log(String(count));`);
 });
 
 describe("open files", () => {
-  test("are at most the allowed number, and every table can still be read", () => {
+  test.if(canListDescriptors)("are at most the allowed number, and every table can still be read", () => {
     const some = new SqliteTables(3);
     const place = join(directory, `${++files}-open`);
     mkdirSync(place);
@@ -324,7 +326,7 @@ describe("open files", () => {
     expect(descriptorsBelow(place)).toEqual([]);
   });
 
-  test("are the files that were read last", () => {
+  test.if(canListDescriptors)("are the files that were read last", () => {
     const some = new SqliteTables(2);
     const place = join(directory, `${++files}-last`);
     mkdirSync(place);
