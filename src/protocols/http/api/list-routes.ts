@@ -59,6 +59,10 @@ export const listRoutes: readonly Route[] = [
 
 async function list(call: ApiCall): Promise<HttpResponse> {
   const { given } = call;
+  if (given.reverse && given.after !== undefined)
+    throw badRequest(
+      "after and reverse do not go together; give the key as end to continue below it, or as start to list down to it",
+    );
   const path = `${pathPrefixOf(call)}/v1/kv`;
   const page = new ListPage<ScannedRecord | Bytes>(call);
   const { revision, rest } = await readRange(call, page);

@@ -96,7 +96,7 @@ export const parameters = {
   depth: whole("How many levels of prefixes are listed. Default: 1.", usageDepthMax),
   keys: flag("Lists only the keys."),
   count: flag("Counts the keys of the range instead of listing them."),
-  reverse: flag("Lists the highest key first."),
+  reverse: flag("Lists the highest key first. It excludes `after`: limit the range with `start` and `end`."),
   stale: flag("Reads the data of this member, even without a majority. The newest writes may be missing."),
   all: flag("Allows an empty prefix, which means all keys."),
   previous: flag("Adds the record that the key had before the change."),

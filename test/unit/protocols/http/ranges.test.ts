@@ -29,13 +29,24 @@ test("a reverse list has the rows of the forward list, with any bounds and any s
     "",
     "prefix=l/&separator=/",
     "separator=/",
-    "prefix=l/&after=l/b/5&end=l/d&separator=/",
+    "prefix=l/&start=l/b/5%00&end=l/d&separator=/",
   ]) {
     const forward = await rowsOf(range, 1);
     expect(forward.length).toBeGreaterThan(2);
     for (const limit of range === "" ? [30] : [1, 2, 1000])
       expect(await rowsOf(`${range}&reverse=1&limit=${limit}`, -1)).toEqual(forward.toReversed());
   }
+});
+
+test("after with reverse is refused, because it could mean either side of the key", async () => {
+  const { world, json } = await start(1, ["a", "b", "c"]);
+  for (const query of ["after=b&reverse=1", "after=b&reverse=1&separator=/", "after=&reverse=1"]) {
+    const { status, json } = await world.ask(`GET /v1/kv?${query}`);
+    expect([status, JSON.stringify(json)]).toEqual([400, expect.stringMatching(/\bend\b.*\bstart\b/)]);
+  }
+  const keysOf = async (query: string) => (await json(`GET /v1/kv?${query}`)).records.map(({ key }) => key);
+  expect(await keysOf("end=b&reverse=1")).toEqual(["a"]);
+  expect(await keysOf("after=b&reverse=0")).toEqual(["c"]);
 });
 
 test("a range is counted, also in the past, and a prefix is deleted", async () => {
