@@ -269,8 +269,7 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
 }
 
 function RoleActions({ name, permissions }: Role) {
-  const grant = (caller: Caller, permission: Permission) =>
-    post(caller, pathOf("roles", name, "grant"), permission);
+  const grant = (caller: Caller, request: object) => post(caller, pathOf("roles", name, "grant"), request);
   return (
     <>
       <DialogButton

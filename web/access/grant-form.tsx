@@ -27,10 +27,18 @@ function permissionOf(entered: Entered): Permission {
   };
 }
 
+/** The API refuses an empty prefix or start, and has explicit forms for what they mean. */
+function requestOf(entered: Entered): object {
+  const permission = permissionOf(entered);
+  if (entered.kind === "Key" || entered.first !== "") return permission;
+  const { access, endBase64 } = permission;
+  return endBase64 === undefined ? { access, all: true } : { access, endBase64 };
+}
+
 interface GrantProps {
   /** The permissions that the role has. */
   readonly present: readonly Permission[];
-  readonly grant: (caller: Caller, permission: Permission) => Promise<unknown>;
+  readonly grant: (caller: Caller, request: object) => Promise<unknown>;
   readonly close: () => void;
 }
 
@@ -45,7 +53,7 @@ export function GrantForm({ present, grant, close }: GrantProps) {
   const isWarned = warned === entered;
   const submit: Submit = async (_, caller) => {
     if (warnings.length > 0 && !isWarned) return setWarned(entered);
-    await grant(caller, permission);
+    await grant(caller, requestOf(entered));
     if (isMounted()) close();
   };
   const confirmation = isOfAllKeys(permission) ? "Grant all keys" : "Grant anyway";

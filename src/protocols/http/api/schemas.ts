@@ -196,6 +196,9 @@ export const schemas = {
     ...bytes("prefix"),
     ...bytes("start"),
     ...bytes("end"),
+    all: Type.Optional(
+      Type.Boolean({ description: "In a request: all keys. A grant refuses an empty prefix or start." }),
+    ),
   }),
   Version: open({ version: text, commit: text, runtime: text }),
 };

@@ -136,11 +136,17 @@ export const userRoutes: readonly Route[] = [
         body: "Permission",
       },
       async (call) => {
-        const { access, ...fields } = await bodyOf(call, schemas.Permission);
+        const { access, all, ...fields } = await bodyOf(call, schemas.Permission);
+        const bounds = asBadRequest(() => boundsOf(fields));
+        if (all && Object.keys(bounds).length > 0)
+          throw badRequest(
+            '"all" does not go together with a key, a prefix or a range; give only one of them',
+          );
+        if (verb === "grant") refuseEmptyBounds(bounds);
         await call.client.roles[verb](
           call.given.role!,
           access,
-          asBadRequest(() => boundsOf(fields)),
+          all ? { prefix: "" } : bounds,
           call.writeOptions,
         );
       },
@@ -206,4 +212,14 @@ function boundsOf(fields: Readonly<Record<string, string>>): Record<string, Byte
     if (form !== undefined) bounds[name] = decodeField(fields[form.name]!, form.encoding, name);
   }
   return bounds;
+}
+
+/** An empty prefix or start often comes from a variable that was not set. */
+function refuseEmptyBounds({ prefix, start, end }: Readonly<Record<string, Bytes>>): void {
+  if (prefix?.length !== 0 && start?.length !== 0) return;
+  const explicit =
+    end === undefined
+      ? 'write "all":true in its place to grant all keys'
+      : 'leave it out to grant all keys below "end"';
+  throw badRequest(`"${prefix?.length === 0 ? "prefix" : "start"}" is empty; give one, or ${explicit}`);
 }

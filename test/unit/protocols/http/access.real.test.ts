@@ -266,6 +266,32 @@ describe("with users", () => {
     }
   });
 
+  test("an empty prefix or start grants nothing, and all says all keys", async () => {
+    await manage("POST /v1/roles", { name: "wide" });
+    const statusOf = (verb: string, keys: object) =>
+      world.statusOf(`POST /v1/roles/wide/${verb}`, {
+        ...as("root"),
+        body: JSON.stringify({ access: "read", ...keys }),
+      });
+    const granted = async () =>
+      (await world.ask("GET /v1/roles", as("root"))).json.roles.find(({ name }) => name === "wide")
+        .permissions;
+    for (const keys of [
+      ...[{ prefix: "" }, { prefixBase64: "" }, { start: "" }, { start: "", end: "m" }, { end: "" }],
+      ...[{ all: false }, { all: false, prefix: "" }, { all: true, prefix: "a" }, { all: true, end: "m" }],
+    ])
+      expect([keys, await statusOf("grant", keys)]).toEqual([keys, 400]);
+    expect(await granted()).toEqual([]);
+    for (const revoked of [{ prefix: "" }, { start: "" }, { all: true }]) {
+      expect([await statusOf("grant", { all: true }), await granted()]).toEqual([
+        200,
+        [{ access: "read", prefix: "" }],
+      ]);
+      expect([await statusOf("revoke", revoked), await granted()]).toEqual([200, []]);
+    }
+    expect(await statusOf("grant", { end: "m" })).toBe(200);
+  });
+
   test("wrong passwords cause a delay, and no response repeats them", async () => {
     let all = (await world.ask("POST /v1/login", { body: '{"password":hunter2}' })).received;
     for (let n = 0; n < 5; n++) all += (await world.ask("GET /v1/kv", as("nobody", `hunter2${n}`))).received;
