@@ -121,6 +121,10 @@ export interface Output {
   readonly isDumb?: boolean;
   /** The present height of the terminal. 0 or undefined if it is unknown. */
   readonly size?: () => { readonly rows: number | undefined };
+  /**
+   * If the output is a regular file, gives it mode 0600. Returns false if that fails, and all users can read the file.
+   */
+  readonly makePrivate?: () => boolean;
   write(data: string | Bytes): void;
   /**
    * The wrapped output, which writes text unchanged. With `-o json`, stderr is a wrapper that turns each write into a line

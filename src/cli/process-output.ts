@@ -98,11 +98,24 @@ function directOutput(
   return { ...kindOf(descriptor), write: (data) => void send(data), send, written: () => all };
 }
 
-function kindOf(descriptor: number): Pick<Output, "isTerminal" | "isDumb" | "size"> {
+function kindOf(descriptor: number): Pick<Output, "isTerminal" | "isDumb" | "size" | "makePrivate"> {
   const { TERM } = process.env;
   return {
     isTerminal: isTerminal(descriptor),
     isDumb: TERM === "dumb",
     size: () => (descriptor === 1 ? process.stdout : process.stderr),
+    makePrivate: () => makePrivate(descriptor),
   };
+}
+
+function makePrivate(descriptor: number): boolean {
+  const { fstatSync, fchmodSync, constants } = nodeFs();
+  const stats = fstatSync(descriptor);
+  try {
+    if (stats.isFile()) fchmodSync(descriptor, 0o600);
+    return true;
+  } catch {
+    // Under `sudo -u`, the file belongs to the user whose shell has opened it.
+    return (stats.mode & constants.S_IROTH) === 0;
+  }
 }

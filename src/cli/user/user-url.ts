@@ -14,8 +14,17 @@ export const drawPassword: () => string = customAlphabet(
   24,
 );
 
-/** Returns the cluster's URL without a login. Call it before any change, because it throws if the URL would not work. */
+/**
+ * Returns the cluster's URL without a login, and prepares stdout for a secret. Call it before any change, because it throws
+ * if the URL would not work, or if all users could read it.
+ */
 export async function clusterUrlOf(context: Context, settings: Settings, client: Client): Promise<ClientUrl> {
+  if (context.stdout.makePrivate?.() === false)
+    throw new KvraftError(
+      "USAGE",
+      "Cannot print a URL: it has a password, all users can read the output file, and this command cannot change the " +
+        'mode of that file; run "chmod 600" on the file, and repeat the command',
+    );
   const endpoints = await resolveEndpoints(context, settings);
   const { keyHolder, tls, timeoutMs } = endpoints;
   const listed = (await client.members()).members.flatMap(({ address }) => parseAddress(address) ?? []);
