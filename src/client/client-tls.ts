@@ -7,14 +7,15 @@ import type { TlsOptions } from "./client-options.ts";
 /**
  * Loads the certificates and key named in the client option `tls`. The files are reread for each new connection, so a
  * renewed certificate needs no restart. Throws TypeError for an invalid option, and a KvraftError (CONFIG) for an unusable
- * file.
+ * file. `renewed` returns the options for a new connection, if they can change.
  */
-export function credentialsOf(tls: TlsOptions): DialCredentials {
+export function credentialsOf(tls: TlsOptions, renewed?: () => TlsOptions): DialCredentials {
   checkTls(tls);
   const files = new TlsFiles({ ...tls });
   return {
     tls: () => {
       try {
+        if (renewed !== undefined) files.sources = { ...renewed() };
         files.reload();
       } catch (error) {
         // Ignore a failed reload and keep the previous certificates: somebody may be replacing the files right now.

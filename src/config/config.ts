@@ -94,6 +94,8 @@ export interface StandbySettings extends Omit<SectionValues<"standby">, keyof So
   readonly servers: readonly Address[];
   /** Present if the source is reached with TLS. */
   readonly tls?: SourceTls | undefined;
+  /** Set if the server logs in at the source with its cluster key, over the TLS that follows from the key. */
+  readonly usesClusterKey?: true;
 }
 
 /** Paths of PEM files. Without `ca`, the public CAs count. */

@@ -152,13 +152,14 @@ const backup = {
 
 const standby = {
   of: { mistakes: ["source", "primary", "endpoints"], unset: "no standby", without: "a primary that accepts writes",
-    about: "The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://." },
+    about: "The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://. A secure server " +
+      "logs in at a kvraft source with its cluster key, unless urlFile, user, cert, ca or tls is set." },
   urlFile: { is: by(readSecretPath), since: "0.16.0", mistakes: ["url"], unset: "none",
     without: "a primary that accepts writes",
-    about: "A file with the URL of an administrator of the source, from kvraft user add --url. It gives the servers, the " +
-      "login and the CA, unless of and ca name others. It is read again for each connection." },
+    about: "For a source with another cluster key: a file with the URL of an administrator there, from kvraft user add " +
+      "--url. It gives the servers, the login and the CA, unless of and ca name others. It is read again for each connection." },
   forward: { is: flag, default: false, about: "Passes the writes of etcd's API on to a source that is etcd." },
-  tls: { unset: "true with https://, ca or cert", without: "no TLS",
+  tls: { unset: "true with https://, ca, cert or secure: true", without: "no TLS",
     about: "Whether a source that is kvraft is reached with TLS." },
   ca: { is: by(readSecretPath), mistakes: ["cacert"], unset: "the public CAs", without: "no TLS, or the public CAs",
     about: "The PEM file with the source's CA." },

@@ -25,6 +25,9 @@ interface Source {
   readonly servers: readonly Address[];
 }
 
+/** Any of these says how to reach the source, so a secure server does not try its cluster key. */
+const loginSettings = ["urlFile", "user", "cert", "ca", "tls"];
+
 const wantedSource = "kvraft://HOST:PORT,HOST:PORT, or the URLs of etcd with http:// or https://";
 
 /** Reads the section `standby`. Returns undefined if there is none. */
@@ -62,7 +65,9 @@ export function readStandby(file: Mapping, beside: Beside): StandbySettings | un
       "the servers of another cluster",
     );
   const of = `${scheme}://${servers.map(formatAddress).join(kind === "kvraft" ? "," : `,${scheme}://`)}`;
-  return { of, kind, servers, ...(tls && { tls }), ...values };
+  const usesClusterKey =
+    kind === "kvraft" && !loginSettings.some((name) => from.has(name)) && readBoolean(file, "secure", false);
+  return { of, kind, servers, ...(tls && { tls }), ...(usesClusterKey && { usesClusterKey }), ...values };
 }
 
 /** A server without a scheme has that of the one before it. The first needs one, which tells kvraft from etcd. */

@@ -143,7 +143,7 @@ export class KVServer {
       join,
       log,
       checkNewCluster: () => security.checkNewCluster(),
-      openSource: () => openSourceOf(env, this.#config, openSource, readFile),
+      openSource: () => openSourceOf(env, this.#config, security.siteTrust, openSource, readFile),
       makeNode: (own) => this.#makeNode(own, join),
       changed: (why, who) => {
         this.services.changed();

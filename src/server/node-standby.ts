@@ -17,6 +17,7 @@ import type { StandbyHost } from "../standby/host.ts";
 import { KvraftSource } from "../standby/kvraft-source.ts";
 import type { OpenSource, StandbySource } from "../standby/source.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
+import type { SiteTrust } from "./security/server-security.ts";
 import { followingUrl, readStandbyUrl } from "./standby-url.ts";
 
 /** The timeout of a standby's commands, in ms. It is long, because one command may carry a revision with a million keys. */
@@ -47,14 +48,15 @@ export function standbyHostOf(replica: Replica, db: KeyValues): StandbyHost {
 export function openSourceOf(
   env: Env,
   { standby }: ServerConfig,
-  open: OpenSource = (...given) => new KvraftSource(...given),
+  trust: SiteTrust | undefined,
+  open: OpenSource = (...given) => new KvraftSource(...given, standby?.usesClusterKey && trust?.keyLogin),
   readFile: ReadFile = readGivenFile,
 ): StandbySource | undefined {
   if (standby === undefined) return undefined;
   const { passwordFile, urlFile } = standby;
   if (urlFile !== undefined) {
     const url = rereading(() => readStandbyUrl(urlFile, readFile));
-    return open(followingUrl(standby, url), env, () => url().login.password);
+    return open(followingUrl(standby, url, trust?.ca), env, () => url().login.password);
   }
   return open(
     standby,

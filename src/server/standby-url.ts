@@ -23,8 +23,15 @@ export function withStandbyServers(config: ServerConfig): ServerConfig {
   };
 }
 
-/** Returns settings whose login and CAs are those that `url` gives at each use, so that a new URL needs no restart. */
-export function followingUrl(standby: StandbySettings, url: () => UrlWithLogin): StandbySettings {
+/**
+ * Returns settings whose login and CAs are those that `url` gives at each use, so that a new URL needs no restart. The
+ * server's own CAs count too, because the URL of a site with the same key would otherwise expire with that key.
+ */
+export function followingUrl(
+  standby: StandbySettings,
+  url: () => UrlWithLogin,
+  ownCa = (): string => "",
+): StandbySettings {
   return {
     ...standby,
     get user() {
@@ -32,7 +39,9 @@ export function followingUrl(standby: StandbySettings, url: () => UrlWithLogin):
     },
     get tls() {
       const { tls } = url();
-      return (tls ?? standby.tls) && { ...tls, ...standby.tls };
+      // A URL without a CA means the public ones, which any listed CA would replace.
+      const ca = tls?.ca && tls.ca + ownCa();
+      return (tls ?? standby.tls) && { ...(ca && { ca }), ...standby.tls };
     },
   };
 }

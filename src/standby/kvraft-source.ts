@@ -3,6 +3,7 @@ import type { FeedAnswer, FeedRequest, FeedStart } from "../api/calls/feed.ts";
 import type { SideSummary } from "../api/calls/standby.ts";
 import { ClientCore } from "../client/client-core.ts";
 import { clientEndsOf } from "../client/client-ends.ts";
+import { credentialsOf } from "../client/client-tls.ts";
 import { askStandby } from "../client/cluster/standby-calls.ts";
 import { hasCode, KVError } from "../client/kv-error.ts";
 import { SnapshotStream } from "../client/reads/snapshot-stream.ts";
@@ -16,7 +17,7 @@ import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError, withoutAction } from "../lib/error.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
-import { withCredentials } from "../rpc/dial-credentials.ts";
+import { type DialCredentials, withCredentials } from "../rpc/dial-credentials.ts";
 import {
   divergence,
   type FeedBatch,
@@ -39,18 +40,25 @@ const checkEveryMs = 1_000;
 /** Only an answer that comes within this time is used to estimate the source's clock. */
 const quickMsMax = 1_000;
 
+const keyRemedy =
+  "Each site must list the other's first clusterKey. For a site with another key, set standby.urlFile. For one without " +
+  'TLS, set "standby.tls: false"';
+
 /** A kvraft cluster as the source of a standby, reached through its client port. */
 export class KvraftSource implements StandbySource {
   readonly #settings: StandbySettings;
   readonly #env: Env;
   readonly #password: () => string;
+  readonly #keyLogin: DialCredentials | undefined;
   readonly #scope: Scope;
   /** Small calls and large pages use separate connections, so that a page delays no linearizable read. */
   readonly #control: Link;
   readonly #pages: Link;
   #connections = 0;
 
-  constructor(settings: StandbySettings, env: Env, password: () => string) {
+  /** `keyLogin` proves the cluster key, in place of the login and the TLS of `settings`. */
+  constructor(settings: StandbySettings, env: Env, password: () => string, keyLogin?: DialCredentials) {
+    this.#keyLogin = keyLogin;
     this.#settings = settings;
     this.#env = env;
     this.#password = password;
@@ -144,10 +152,13 @@ export class KvraftSource implements StandbySource {
   #connect(): ClientCore {
     const { servers, tls, user } = this.#settings;
     const first = this.#connections++ % servers.length;
-    const env = { clock: this.#env.clock, net: withCredentials(this.#env.net, undefined) };
+    // A client can outlast a change of the CA, so each of its connections asks the settings again.
+    const credentials = this.#keyLogin ?? (tls && credentialsOf(tls, () => this.#settings.tls ?? tls));
+    // The server's own `net` has the credentials of a member, which must never reach another cluster.
+    const env = { clock: this.#env.clock, net: withCredentials(this.#env.net, credentials) };
     const login = user === undefined ? {} : { user, password: this.#password };
     const ends = clientEndsOf([...servers.slice(first), ...servers.slice(0, first)], env);
-    return new ClientCore(ends, { env, tls, timeoutMs: callMs, ...login });
+    return new ClientCore(ends, { env, timeoutMs: callMs, ...login });
   }
 }
 
@@ -181,7 +192,7 @@ class Link {
       if (this.#core === core) this.#core = undefined;
       const problems = core !== undefined && hasCode(error, "Deadline") ? core.search.tlsProblems : [];
       throw problems.length > 0
-        ? tlsFailure(this.#settings.of, problems)
+        ? tlsFailure(this.#settings.of, problems, this.#settings.usesClusterKey && keyRemedy)
         : asSourceError(error, this.#settings);
     } finally {
       if (core !== undefined && !this.scope.isClosed) this.#count(core, -1);

@@ -214,11 +214,14 @@ export function divergence(why: string): SourceError {
 /**
  * The error for a failed TLS handshake, which proves that the source runs. The problems are sorted to keep the text stable.
  */
-export function tlsFailure(address: string, problems: readonly string[]): SourceError {
+export function tlsFailure(
+  address: string,
+  problems: readonly string[],
+  remedy = "Check its certificate, and standby.urlFile, standby.ca, standby.cert and standby.key",
+): SourceError {
   return new SourceError(
     "halted",
-    `The cluster ${address} runs, but TLS fails: ${problems.toSorted()[0]}. Check its certificate, and standby.urlFile, ` +
-      "standby.ca, standby.cert and standby.key",
+    `The cluster ${address} runs, but TLS fails: ${problems.toSorted()[0]}. ${remedy}`,
   );
 }
 

@@ -44,6 +44,14 @@ export interface Guarded {
   each(role: HelloRole, visit: (connection: Connection<ConnectionInfo>) => void): void;
 }
 
+/** What a secure server brings to the other site of a standby. */
+export interface SiteTrust {
+  /** With these, the server logs in as a client that holds the cluster key. */
+  readonly keyLogin: DialCredentials;
+  /** The CAs of the server's present keys, as PEM text. */
+  ca(): string;
+}
+
 /**
  * Holds a server's certificates and cluster keys, and reloads them when their files change. After a reload, closes the
  * connections whose credentials are no longer accepted.
@@ -61,6 +69,8 @@ export class ServerSecurity {
    * The `Env` for connecting to peers: its outgoing connections use this server's cluster key and peer certificate, if any.
    */
   readonly env: Env;
+  /** Undefined unless the server is secure. */
+  readonly siteTrust: SiteTrust | undefined;
   readonly #host: string;
   /** The files of the setting `tls`. */
   readonly #givenTls: TlsFiles | undefined;
@@ -79,6 +89,8 @@ export class ServerSecurity {
   readonly #log: Logger;
   /** The connections that this server has dialled, each with the id of the node that answered. */
   readonly #dialled = new Map<Link, string>();
+  /** The connections on which this server has proven a key to the other site. */
+  readonly #toOtherSite = new Set<Link>();
   /** For each setting whose files fail to reload: the error message, and how many consecutive reloads gave that error. */
   readonly #problems = new Map<string, { readonly text: string; readonly count: number }>();
   #server: Guarded | undefined;
@@ -113,6 +125,14 @@ export class ServerSecurity {
     const issue = () => derived!.issue(certifiedHostsOf(config));
     this.#derived = derived && { files: new TlsFiles(issue()), issue };
     this.isSecure = derived !== undefined;
+    this.siteTrust = derived && {
+      keyLogin: {
+        ...derived.credentials,
+        untrusted: 'it has another cluster key, or lacks "secure: true"',
+        check: (connection) => void this.#toOtherSite.add(connection),
+      },
+      ca: () => derived.ca,
+    };
     this.tls = this.#givenTls ?? this.#derived?.files;
     this.httpTls = config.http && isLoopbackAddress(config.http.listen) ? this.#givenTls : this.tls;
     this.authenticatesPeers = authenticatesPeers(config);
@@ -163,6 +183,7 @@ export class ServerSecurity {
     if (this.tls === undefined && !("credentials" in this.env.net) && this.#dialling.isEmpty) return;
     scope.every(reloadEveryMs, () => {
       for (const link of this.#dialled.keys()) if (!link.isOpen) this.#dialled.delete(link);
+      for (const link of this.#toOtherSite) if (!link.isOpen) this.#toOtherSite.delete(link);
       this.#reload(false);
       this.#logNewWarnings();
     });
@@ -316,6 +337,7 @@ export class ServerSecurity {
     }
     this.recheckPeers();
     this.#recheckClients();
+    for (const link of this.#toOtherSite) this.#drop(link, this.#problemOfClient(link));
   }
 
   #recheckClients(): void {

@@ -102,3 +102,22 @@ test("a new source waits for a restart", () => {
   const [running, file] = ["a", "b"].map((host) => configOf(`standby: {of: 'kvraft://${host}:1'}`));
   expect(reloadConfig(running!, file!)).toEqual({ config: running!, changed: [], restart: ["standby"] });
 });
+
+test("a secure server uses its cluster key only at a kvraft source for which nothing else is set", () => {
+  const usesKey = (standby: string, variables = {}) =>
+    configOf(`secure: true\nclusterKey: cluster.key\nstandby: {${standby}}`, variables).standby
+      .usesClusterKey;
+  const of = "of: 'kvraft://a:1'";
+  expect(usesKey(of)).toBe(true);
+  for (const more of [
+    "urlFile: u",
+    "user: u, passwordFile: p",
+    "cert: c, key: k",
+    "ca: c",
+    "tls: true",
+    "tls: false",
+  ])
+    expect(usesKey(`${of}, ${more}`)).toBeUndefined();
+  expect(usesKey(of, { KVRAFT_STANDBY_TLS: "false" })).toBeUndefined();
+  expect(usesKey("of: 'https://a:1'")).toBeUndefined();
+});

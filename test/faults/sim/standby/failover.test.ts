@@ -4,18 +4,12 @@ import { checksOf, judge } from "../../../../src/api/conditions.ts";
 import { SourceError } from "../../../../src/standby/source.ts";
 import { login } from "./site.ts";
 import { expected } from "./sites.ts";
-import { withSites } from "./with-sites.ts";
+import { withPairOf } from "./with-sites.ts";
 
 /** Runs `story` with two sites that name each other, long after their start. */
 function withRunningPair(size: number, story) {
-  return withSites([size, size], async (parts) => {
-    const { world, a, b } = parts;
-    a.follow(b);
-    a.crash();
-    a.start();
-    b.start();
-    await parts.caughtUp();
-    await world.sleep(70_000);
+  return withPairOf(size, 70_000, async (parts) => {
+    const { world } = parts;
     const force = (site, purpose) =>
       world.ask(site, { type: "force", epoch: site.record.epoch, purpose }, 60_000);
     await story({ ...parts, force });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { emptyBytes } from "../../../../src/lib/bytes.ts";
 import { login } from "./site.ts";
 import { expected } from "./sites.ts";
-import { withSites } from "./with-sites.ts";
+import { withPairOf, withSites } from "./with-sites.ts";
 
 const patient = { timeoutMs: 20_000 };
 const outcomeOf = (call) =>
@@ -15,14 +15,8 @@ const warningsOf = (site) => site.leader?.member.standby.warnings ?? [];
 
 /** Runs `story` with two sites that name each other. */
 function withPair(size: number, story) {
-  return withSites([size, size], async (parts) => {
-    const { world, a, b, caughtUp } = parts;
-    a.follow(b);
-    a.crash();
-    a.start();
-    b.start();
-    await caughtUp();
-    await world.sleep(1000);
+  return withPairOf(size, 1000, async (parts) => {
+    const { world, a, b } = parts;
     const force = (site) =>
       world.until("it is forced", async () => (await world.promote(site, true)).role === "primary");
     const restart = async (...sites) => {

@@ -3,17 +3,11 @@ import { expect, spyOn, test } from "bun:test";
 import { KvraftSource } from "../../../../src/standby/kvraft-source.ts";
 import { SourceError } from "../../../../src/standby/source.ts";
 import { expected } from "./sites.ts";
-import { statusOf, withSites } from "./with-sites.ts";
+import { statusOf, withPairOf } from "./with-sites.ts";
 
 /** Runs `story` after a switchover to `b` and two writes there. The old primary `a` hears of it only after `heal`. */
 function afterSwitchover(size: number, story) {
-  return withSites([size, size], async ({ world, a, b, caughtUp }) => {
-    a.follow(b);
-    a.crash();
-    a.start();
-    b.start();
-    await caughtUp();
-    await world.sleep(1000);
+  return withPairOf(size, 1000, async ({ world, a, b }) => {
     const { describe } = KvraftSource.prototype;
     using _ = spyOn(KvraftSource.prototype, "describe").mockImplementation(async function () {
       const found = await describe.call(this);

@@ -24,4 +24,18 @@ export async function withSites([primarySize, standbySize], story, settings = {}
   });
 }
 
+/** Runs `story` with two sites that name each other, `ageMs` after the standby has caught up. */
+export function withPairOf(size: number, ageMs: number, story) {
+  return withSites([size, size], async (parts) => {
+    const { world, a, b, caughtUp } = parts;
+    a.follow(b);
+    a.crash();
+    a.start();
+    b.start();
+    await caughtUp();
+    await world.sleep(ageMs);
+    await story(parts);
+  });
+}
+
 export const statusOf = (site) => site.leader.member.standby.status();
