@@ -59,7 +59,7 @@ export class OldPrimary {
     else if (nowMs > wait.holdsUntilMs) this.#takeFeed()?.close();
   }
 
-  /** Ends the wait if `clusterId` is the old primary. Returns the feed that has held its history, for the caller to close. */
+  /** Ends the wait if `clusterId` is the old primary. Returns the feed that has held its history, to be closed. */
   arrives(clusterId: string): ChangeFeed | undefined {
     if (this.#wait?.cluster.clusterId !== clusterId) return undefined;
     const feed = this.#takeFeed();
