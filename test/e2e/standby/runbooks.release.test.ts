@@ -124,7 +124,9 @@ const runbooks: Record<string, (operator: Operator, text: string) => Promise<voi
     if (!operator.sharesKey)
       steps[health] = { ...steps[health], expected: ["...1 of 1 members answer...", "..."] };
     for (const [at, step] of steps.entries())
-      await Promise.all((at <= health ? operator.both : [operator.primary]).map((site) => type(site, step)));
+      await Promise.all(
+        (at <= health + 1 ? operator.both : [operator.primary]).map((site) => type(site, step)),
+      );
     await operator.renewLogin(text);
   },
 
