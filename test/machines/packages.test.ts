@@ -65,6 +65,9 @@ describe.each([
     const [lines] = /\[Service\]\n.*/.exec(await configure());
     await guest.run(`mkdir ${override}; echo '${lines}' > ${override}/override.conf`);
     expect(await configure()).not.toContain("start again");
+    await guest.run(`echo 'KVRAFT_SECURE="false"' > '/etc/kvraft/the variables'
+      printf '[Service]\\nEnvironmentFile=/etc/kvraft/the variables\\nEnvironmentFile=-/absent\\n' > ${override}/override.conf`);
+    expect(await configure()).not.toContain("start again");
     await guest.run("echo backup: >> /etc/kvraft/kvraft.yml");
     expect(await configure()).toMatch(/may not start again.*backup/s);
     await guest.run(`rm -r ${override}; mv /etc/kvraft/kvraft.yml{.secure,}; systemctl daemon-reload`);

@@ -13,10 +13,17 @@ fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # The next start may come unattended, after a crash or a reboot.
-variables=$(systemctl show --property=Environment --value kvraft)
 check='kvraft server --check-config /etc/kvraft/kvraft.yml'
-if [ -e /etc/kvraft/kvraft.yml ] &&
-  ! problem=$(cd /var/lib/kvraft && runuser -u kvraft -- env -S "$variables $check" 2>&1); then
+# Only systemd reads a unit's variables and their files exactly as at a start, so it runs the check.
+set -- "--property=Environment=$(systemctl show --property=Environment --value kvraft)"
+while read -r file; do
+  [ -z "$file" ] || set -- "$@" "--property=EnvironmentFile=$file"
+done << END
+$(systemctl show --property=EnvironmentFiles --value kvraft | sed -E 's/(.*) \(ignore_errors=yes\)$/-\1/; s/ \(ignore_errors=no\)$//')
+END
+# shellcheck disable=SC2086
+if [ -e /etc/kvraft/kvraft.yml ] && ! problem=$(systemd-run --quiet --wait --pipe --collect --uid=kvraft \
+  --property=WorkingDirectory=/var/lib/kvraft "$@" /usr/bin/$check 2>&1 < /dev/null); then
   case $problem in
     *'the setting secure is missing'*)
       cat << 'END'
