@@ -21,6 +21,8 @@ export interface ClusterHealth {
   readonly shared: readonly HealthCondition[];
   /** Whether the cluster has shown a quorum, although too few of its members can be reached from here. */
   readonly isOutOfReach: boolean;
+  /** Whether each member that the leader lists has answered, so that a silent address is no member's. */
+  readonly hasAllAnswers?: boolean;
 }
 
 const unreachable = {
@@ -29,9 +31,9 @@ const unreachable = {
   remedy:
     'Start the server, or check the network and TLS. If its data is lost, see "kvraft help member replace"',
 } as const;
-/** Starting a former member, as after a quorum recovery, could bring the old cluster back. */
+/** A removed member cannot start again, and one from before a quorum recovery could bring the old cluster back. */
 const formerMemberRemedy =
-  'The cluster has no other member. Remove this address from the endpoints, or see "kvraft help member add"';
+  'The cluster has no other member. Remove this address from the endpoints or servers, or see "kvraft help member add"';
 const outOfReachRemedy =
   "The cluster has a quorum, but these members cannot be reached from here. Run this command where their addresses " +
   "can be reached, or give an address for each member with -e. With TLS, use the names in their certificates";
@@ -70,6 +72,7 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
     return judgeMember(node ?? { address, reachable: false }, cluster);
   });
   const voters = members.filter((_, at) => listed[at]!.role !== "learner");
+  const hasAllAnswers = members.every(({ node }) => node.reachable) && !leader.reserved?.length;
   // Also list servers of another cluster. A client stays with the cluster that answers first, and that may be a member that
   // has lost its data directory and formed its own.
   for (const node of nodes)
@@ -81,17 +84,23 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
     ...cluster,
     health: members.every(({ isHealthy }) => isHealthy) ? "healthy" : "degraded",
     members,
+    hasAllAnswers,
   };
 }
 
 /** Judges the health of one server. It need not be in the leader's list of members. */
 export function judgeMember(
   node: NodeStatus,
-  { leader, shared, isOutOfReach }: Pick<ClusterHealth, "leader" | "shared"> & Partial<ClusterHealth>,
+  {
+    leader,
+    shared,
+    isOutOfReach,
+    hasAllAnswers,
+  }: Pick<ClusterHealth, "leader" | "shared"> & Partial<ClusterHealth>,
 ): MemberHealth {
   const isOfOtherTerm = leader !== undefined && Boolean(node.leader) && node.term !== leader.term;
-  // The endpoints may name a member by another address than the leader does, so only a cluster of one can tell.
-  const isFormer = !node.reachable && !node.isForeign && leader?.followers?.length === 0;
+  // The endpoints may name a member by another address than the leader does, so the address alone cannot tell.
+  const isFormer = !node.reachable && !node.isForeign && hasAllAnswers;
   const isHidden = !node.reachable && !node.isForeign && isOutOfReach;
   const remedy = isFormer ? formerMemberRemedy : isHidden ? outOfReachRemedy : undefined;
   const conditions = [

@@ -157,7 +157,7 @@ const standby = {
   urlFile: { is: by(readSecretPath), since: "0.16.0", mistakes: ["url"], unset: "none",
     without: "a primary that accepts writes",
     about: "For a source with another cluster key: a file with the URL of an administrator there, from kvraft user add " +
-      "--url. It gives the servers, the login and the CA, unless of and ca name others. It is read again for each connection." },
+      "--url. It gives the servers, the login and the CA, unless of and ca name others. Each connection rereads it." },
   forward: { is: flag, default: false, about: "Passes the writes of etcd's API on to a source that is etcd." },
   tls: { unset: "true with https://, ca, cert or secure: true", without: "no TLS",
     about: "Whether a source that is kvraft is reached with TLS." },

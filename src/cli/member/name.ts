@@ -40,7 +40,7 @@ export interface FoundNode {
 }
 
 /**
- * Finds the node with this id, address or name among the members, and then among the removed nodes. Returns undefined
+ * Finds the node with this id, address or name, or else on this host, first among the members. Returns undefined
  * when there is none. Throws a KvraftError (USAGE) when several members have this address or name. That happens when a
  * server has lost its data directory: it joins as a new node while its old node is still a member.
  */
@@ -51,22 +51,25 @@ export function findNode(
   const unstarted = reserved.map(
     (each): MemberStatus => ({ ...each, role: "learner", match: undefined, lag: undefined, isActive: false }),
   );
-  const found = [...members, ...unstarted].filter((member) => isNamed(member, name));
+  const all = [...members, ...unstarted];
+  const isMeant = [...all, ...removed].some((node) => isNamed(node, name)) ? isNamed : isOnHost;
+  const found = all.filter((member) => isMeant(member, name));
   if (found.length > 1) {
     const ids = found.map(({ nodeId, role }) => `${nodeId} (${role})`).join(", ");
+    const kind = name.includes(":") || isMeant === isOnHost ? "address" : "name";
     throw new KvraftError(
       "USAGE",
-      `Cannot choose a member by the ${name.includes(":") ? "address" : "name"} ${name}: ${found.length} members have ` +
+      `Cannot choose a member by the ${kind} ${name}: ${found.length} members have ` +
         `it: ${ids}; use the id instead`,
     );
   }
   const [member] = found;
   if (member !== undefined) {
     const { nodeId, address } = member;
-    const reference = { nodeId, address: isAt(member, name) ? address : "" };
+    const reference = { nodeId, address: isAt(member, name) || isMeant === isOnHost ? address : "" };
     return { nodeId, address, title: titleOf(member), member, reference };
   }
-  const gone = removed.findLast((node) => isNamed(node, name));
+  const gone = removed.findLast((node) => isMeant(node, name));
   if (gone === undefined) return undefined;
   const { nodeId, address } = gone;
   return { nodeId, address, title: titleOf(gone), member, reference: { nodeId, address: "" } };
@@ -74,6 +77,10 @@ export function findNode(
 
 function isNamed(node: RemovedNode, name: MemberName): boolean {
   return [node.nodeId, node.name?.toLowerCase()].includes(name) || isAt(node, name);
+}
+
+function isOnHost(node: RemovedNode, name: MemberName): boolean {
+  return isAt(node, `${name}:${parseAddress(node.address)?.port}`);
 }
 
 function isAt(node: RemovedNode, name: MemberName): boolean {
