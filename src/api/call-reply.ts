@@ -1,9 +1,9 @@
 import { type Address, parseAddress } from "../address/address.ts";
-import { type DecidedStatus, isDecided, type Status, statusOf } from "../kv/result-status.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import type { CallFailure, CallResult, FailureReason } from "../rpc/pending-calls.ts";
 import { type AnswerHead, decodeAnswerHead, decodeRefusal, type RefusalReason } from "../rpc/reply.ts";
+import { type DecidedStatus, isDecided, type Status, statusOf } from "../wire/result-status.ts";
 
 /** The result of one attempt to send a request: an answer of the servers, or a failure. */
 export type Reply<Payload> =
@@ -25,7 +25,7 @@ export type AdminReply<Payload> =
 
 export interface Failure {
   readonly kind: "failure";
-  /** A status of the servers (kv/result-status.ts lists them), or `Unreachable` when no reply arrived. */
+  /** A status of the servers (wire/result-status.ts lists them), or `Unreachable` when no reply arrived. */
   readonly code: Status | "Unreachable";
   readonly retryable: boolean;
   /** Whether the leader may have added the command to its log. Then the command may be applied, now or later. */

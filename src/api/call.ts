@@ -1,9 +1,9 @@
-import type { FeatureLevel } from "../kv/feature-level.ts";
-import type { PlainRequestType } from "../kv/users/permissions.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Method } from "../rpc/method.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
+import type { PlainRequestType } from "../wire/users/plain-requests.ts";
 import { type AdminReply, adminReplyOf } from "./call-reply.ts";
 import type { Codec } from "./codec.ts";
 

@@ -2,10 +2,11 @@
  * The single place that judges a member's health. It holds every threshold, and decides which conditions fail which probe.
  * `health`, `status`, the probes, the metrics and the console only render its result.
  */
-import { minSupportedRelease } from "../kv/feature-level.ts";
+
 import type { TroubleKind } from "../lib/standby-status.ts";
 import { lagText, roundedAge, roundedSize } from "../lib/text.ts";
 import { compareVersions } from "../lib/version.ts";
+import { minSupportedRelease } from "../wire/feature-level.ts";
 import type {
   BackupStatus,
   DiskStatus,

@@ -1,5 +1,5 @@
-import type { Status } from "../kv/result-status.ts";
 import type { RefusalReason } from "../rpc/reply.ts";
+import type { Status } from "../wire/result-status.ts";
 
 /**
  * The failure of a call that a member serves. With the status CommitTimeout a write may have been applied, or may still be.

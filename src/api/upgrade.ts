@@ -1,6 +1,7 @@
 /** The single place that judges an upgrade's progress. The leader finalizes by it, and `kvraft upgrade status` shows it. */
-import { firstReleaseOf } from "../kv/feature-level.ts";
+
 import { compareVersions } from "../lib/version.ts";
+import { firstReleaseOf } from "../wire/feature-level.ts";
 import { leaderOf } from "./cluster-health.ts";
 import type { MemberUpgradeStatus, NodeStatus } from "./status.ts";
 

@@ -1,12 +1,12 @@
 import { noteGarbage } from "../env/collector.ts";
 import { type BackupRow, type OtherRow, SqliteBackupReader } from "../env/tables/sqlite-backup.ts";
-import { type Lifetime, withLifetime } from "../kv/key-record.ts";
 import { usersPrefix } from "../kv/keys.ts";
-import { commandTimeMsMax } from "../kv/state-limits.ts";
-import { decodeUserRow, type UserRow } from "../kv/users/user-rows.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
+import { type Lifetime, withLifetime } from "../wire/key-record.ts";
+import { commandTimeMsMax } from "../wire/state-limits.ts";
+import { decodeUserRow, type UserRow } from "../wire/users/user-rows.ts";
 import { type Backup, backupOf, corruptBackup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
 import { otherPrefixes, type SavedRow, userByte } from "./state-row.ts";

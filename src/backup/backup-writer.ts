@@ -1,10 +1,11 @@
 import { type BackupRow, type OtherRow, SqliteBackupWriter } from "../env/tables/sqlite-backup.ts";
 import { keyOfRow, rowCovers } from "../kv/expiry/expiry-index.ts";
-import { expiryPrefix, leasePrefix } from "../kv/keys.ts";
+import { leasePrefix } from "../kv/keys.ts";
 import { readMeta } from "../kv/meta.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
+import { expiryPrefix } from "../wire/expiry-row.ts";
 import { type Backup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
 import { LastEventRows } from "./last-events.ts";

@@ -4,17 +4,10 @@
  */
 import { rowBytesMax } from "../kv/history/event-log.ts";
 import { type EventRow, eventsIn } from "../kv/history/event-reader.ts";
-import {
-  type EventKind,
-  eventKinds,
-  eventRowKey,
-  eventRowPlace,
-  lastFlag,
-  unknownWallMs,
-  writeRowHead,
-} from "../kv/history/event-row.ts";
+import { eventRowKey, eventRowPlace, lastFlag, writeRowHead } from "../kv/history/event-row.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
+import { type EventKind, eventKinds, unknownWallMs } from "../wire/history/event.ts";
 import type { StateRow } from "./state-row.ts";
 
 export interface LastEvent {

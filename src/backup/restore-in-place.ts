@@ -1,9 +1,11 @@
 /** Gives a node's store the state that a backup and a restore would give it, and writes only the rows that differ. */
-import { historyLevel } from "../kv/feature-level.ts";
-import { attachedPrefix, eventPrefix, expiryPrefix, leasePrefix, localPrefix, metaKey } from "../kv/keys.ts";
+
+import { attachedPrefix, eventPrefix, leasePrefix, localPrefix, metaKey } from "../kv/keys.ts";
 import { readMeta } from "../kv/meta.ts";
 import type { Store } from "../leveldb/store.ts";
 import { emptyBytes } from "../lib/bytes.ts";
+import { expiryPrefix } from "../wire/expiry-row.ts";
+import { historyLevel } from "../wire/feature-level.ts";
 import { eventRowsOf } from "./last-events.ts";
 import { restoredLease, restoredMeta } from "./restored-state.ts";
 import { kindOfRow, userByte } from "./state-row.ts";

@@ -1,4 +1,3 @@
-import { checkTime } from "../kv/command-head.ts";
 import { expiryIndexStart } from "../kv/expiry/expiry-index.ts";
 import { revisionsAhead } from "../kv/history/restored-revision.ts";
 import { leasePrefix, metaKey, userKey } from "../kv/keys.ts";
@@ -9,6 +8,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
+import { checkTime } from "../wire/command-head.ts";
 import type { Backup } from "./backup.ts";
 import { eventRowsOf } from "./last-events.ts";
 import { type SavedRow, userByte } from "./state-row.ts";

@@ -4,7 +4,6 @@ import {
   bootsKey,
   configurationKey,
   eventPrefix,
-  expiryPrefix,
   leasePrefix,
   metaKey,
   partPrefix,
@@ -14,9 +13,11 @@ import {
   usersPrefix,
 } from "../kv/keys.ts";
 import type { LiveRow } from "../leveldb/install/row-chunk.ts";
-import { decodeRecord, type StoreRecord, withLifetime } from "../leveldb/record.ts";
+import { decodeRecord } from "../leveldb/record.ts";
 import { type Bytes, emptyBytes, equalBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
+import { type StoreRecord, withLifetime } from "../lib/store-record.ts";
+import { expiryPrefix } from "../wire/expiry-row.ts";
 
 /** A row of the replicated state. The first byte of its key says what the row contains (kv/keys.ts). */
 export interface StateRow extends StoreRecord {

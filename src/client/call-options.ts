@@ -1,5 +1,5 @@
 import { Scope } from "../env/tasks/scope.ts";
-import type { IdempotencyStamp } from "../kv/command-head.ts";
+import type { IdempotencyStamp } from "../wire/command-head.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
 import type { CounterBounds } from "./arguments/given-numbers.ts";

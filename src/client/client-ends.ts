@@ -1,11 +1,11 @@
 import type { Address } from "../address/address.ts";
 import { realClientEnv } from "../env/client-env.ts";
-import { supportedLevel } from "../kv/feature-level.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
 import { type ConnectResult, connectAll as dialOnce } from "../rpc/try-connect.ts";
 import { connectTimeoutMs } from "../rpc/wire-limits.ts";
+import { supportedLevel } from "../wire/feature-level.ts";
 import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./arguments/given-options.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";
 import type { TlsOptions } from "./client-options.ts";

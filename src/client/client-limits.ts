@@ -1,4 +1,4 @@
-import { sessionResultsMax } from "../kv/state-limits.ts";
+import { sessionResultsMax } from "../wire/state-limits.ts";
 
 /**
  * The maximum number of writes that one client has in flight (sent, but not answered yet). Any of them may be retried, so

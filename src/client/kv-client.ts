@@ -18,13 +18,13 @@ import type { NodeStatus } from "../api/status.ts";
 import { judgeUpgrade, type UpgradeStatus } from "../api/upgrade.ts";
 import { processVariables } from "../env/client-env.ts";
 import { isBuilt } from "../env/is-built.ts";
-import type { ListedLease } from "../kv/lease/lease-read.ts";
-import type { LoadRates } from "../kv/reports/activity-report.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { recognizeCopies } from "../lib/copies.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
+import type { ListedLease } from "../wire/lease/lease-read.ts";
+import type { LoadRates } from "../wire/reports/activity-report.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkWhole } from "./arguments/given-numbers.ts";
@@ -120,8 +120,6 @@ import type {
 export type { Address } from "../address/address.ts";
 export type { BackupStatus, HealthCondition, SeenStandby, StandbyStatus } from "../api/status.ts";
 export type { UpgradeMember, UpgradeStatus } from "../api/upgrade.ts";
-export type { CountedMember, RequestSender, SlowFacts } from "../kv/reports/activity-report.ts";
-export type { Access } from "../kv/users/user-change.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
 export type {
   ClusterRole,
@@ -131,6 +129,8 @@ export type {
   Trouble,
 } from "../lib/standby-status.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
+export type { CountedMember, RequestSender, SlowFacts } from "../wire/reports/activity-report.ts";
+export type { Access } from "../wire/users/user-change.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
 export type { ModifiedLifetime } from "./arguments/modified-lifetime.ts";
 export type { ModifyOptions, RenameOptions } from "./call-options.ts";

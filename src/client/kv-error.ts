@@ -1,5 +1,7 @@
 import type { Failure } from "../api/call-reply.ts";
-import type { DecidedStatus, Status } from "../kv/result-status.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
+import { recognizeCopies } from "../lib/copies.ts";
+import type { DecidedStatus, Status } from "../wire/result-status.ts";
 import {
   changedBytesMax,
   leasesMax,
@@ -7,9 +9,7 @@ import {
   returnedBytesMax,
   visitedKeysMax,
   wideLeaseKeysMax,
-} from "../kv/state-limits.ts";
-import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
-import { recognizeCopies } from "../lib/copies.ts";
+} from "../wire/state-limits.ts";
 
 /**
  * The effect of a failed call on the data:
@@ -49,7 +49,7 @@ export interface ValueIssue {
 /**
  * A call failed. `outcome` says whether the call may have changed anything. `code` names the reason:
  *
- * - a status of the servers, for example `ErrTooLarge` (kv/result-status.ts lists them)
+ * - a status of the servers, for example `ErrTooLarge` (wire/result-status.ts lists them)
  * - `Deadline`: the time limit of the call has passed
  * - `Aborted`: the signal of the call was aborted
  * - `Closed`: the client was closed

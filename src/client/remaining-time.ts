@@ -1,4 +1,4 @@
-import type { KeyRecord as ServerRecord } from "../kv/key-record.ts";
+import type { KeyRecord as ServerRecord } from "../wire/key-record.ts";
 
 /** The value of a key, its revisions, and its lease and TTL if it has them. */
 export interface KeyRecord extends ServerRecord {

@@ -1,12 +1,12 @@
 import { ServiceError, TooManyToSort } from "../api/service-error.ts";
-import type { Status } from "../kv/result-status.ts";
+import type { Status } from "../wire/result-status.ts";
 import {
   attachedBytesMax,
   leasesMax,
   returnedRowsMax,
   scannedKeysMax,
   wideLeaseKeysMax,
-} from "../kv/state-limits.ts";
+} from "../wire/state-limits.ts";
 
 /** The status codes of gRPC. */
 export const code = {

@@ -1,7 +1,8 @@
 /** Translates between etcd's form of a permission and kvraft's. */
-import { type KeyRange, rangeOfKey } from "../kv/key-range.ts";
-import type { Permission } from "../kv/users/user-change.ts";
+
 import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../lib/bytes.ts";
+import { type KeyRange, rangeOfKey } from "../wire/key-range.ts";
+import type { Permission } from "../wire/users/user-change.ts";
 import { keyRangeOf } from "./translation.ts";
 import type { Draft, Message } from "./wire/messages.ts";
 

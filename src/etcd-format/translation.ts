@@ -1,9 +1,10 @@
 /** Translates between etcd's forms of keys, ranges, leases and queries, and kvraft's. */
-import { type KeyRange, rangeOfKey } from "../kv/key-range.ts";
-import type { KeyRecord } from "../kv/key-record.ts";
-import { type Query, queryOf } from "../kv/query.ts";
-import { ttlMsMax } from "../kv/state-limits.ts";
+
 import type { Bytes } from "../lib/bytes.ts";
+import { type KeyRange, rangeOfKey } from "../wire/key-range.ts";
+import type { KeyRecord } from "../wire/key-record.ts";
+import { type Query, queryOf } from "../wire/query.ts";
+import { ttlMsMax } from "../wire/state-limits.ts";
 import { errors } from "./errors.ts";
 import type { Draft, Message } from "./wire/messages.ts";
 

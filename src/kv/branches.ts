@@ -6,11 +6,11 @@
  * none are known.
  */
 
-import type { LogCommand } from "./command.ts";
-import type { FeatureLevel } from "./feature-level.ts";
-import { branchesLevel } from "./feature-level.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
+import { branchesLevel } from "../wire/feature-level.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import { statusNumber } from "../wire/result-status.ts";
 import type { Result } from "./result.ts";
-import { statusNumber } from "./result-status.ts";
 
 export const noBranches = 0;
 

@@ -1,5 +1,5 @@
 import type { Bytes } from "../lib/bytes.ts";
-import type { Lifetime } from "./key-record.ts";
+import type { Lifetime } from "../wire/key-record.ts";
 import type { Result } from "./result.ts";
 
 /** A callback for each store key that a command changes. `value` is undefined if the key was deleted. */

@@ -13,14 +13,14 @@
 import { type Bytes, copyBytes, emptyBytes, equalBytes, keyAsMapKey } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { Queue } from "../lib/queue.ts";
+import { fingerprintBytes, type IdempotencyStamp, idempotencyKeyBytes } from "../wire/command-head.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import { statusNumber, statusOf } from "../wire/result-status.ts";
+import { idempotencyLifeMs, keptPayloadBytesMax } from "../wire/state-limits.ts";
 import { branchesOf, goneResult } from "./branches.ts";
-import type { LogCommand } from "./command.ts";
-import { fingerprintBytes, type IdempotencyStamp, idempotencyKeyBytes } from "./command-head.ts";
 import { idempotencyBatchKey, idempotencyBatchOf, idempotencyPrefix } from "./keys.ts";
 import { plainResult, type Result } from "./result.ts";
-import { statusNumber, statusOf } from "./result-status.ts";
 import type { State } from "./state.ts";
-import { idempotencyLifeMs, keptPayloadBytesMax } from "./state-limits.ts";
 import { returnsData } from "./transaction/returns-data.ts";
 
 /** A batch takes no more records when it has this size, or this age. */

@@ -1,5 +1,5 @@
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
-import { keptPayloadOverheadBytes } from "./state-limits.ts";
+import { keptPayloadOverheadBytes } from "../wire/state-limits.ts";
 
 /**
  * Describes the payload (data) of one command's result. The session `owner` keeps the payload, so that it can return the

@@ -18,9 +18,7 @@ export const eventPrefix = 0x65;
 /** The key prefixes of two kinds of store rows: leases, and keys attached to a lease. See lease/lease-rows.ts. */
 export const leasePrefix = 0x6c;
 export const attachedPrefix = 0x61;
-/** The first byte of the keys of the expiry index: see expiry/expiry-index.ts. */
-export const expiryPrefix = 0x74;
-/** The first byte of the store keys under which user accounts and roles are saved: see users/user-rows.ts. */
+/** The first byte of the store keys under which user accounts and roles are saved: see wire/users/user-rows.ts. */
 export const usersPrefix = 0x75;
 /** These rows sort after `signingKeysKey`, so only members get them with a snapshot. */
 export const partPrefix = 0x76;

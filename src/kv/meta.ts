@@ -1,7 +1,7 @@
 import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { FeatureLevel } from "./feature-level.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
 import {
   backupRecordLevel,
   checkFeatureLevel,
@@ -11,10 +11,10 @@ import {
   purgeLevel,
   standbyLevel,
   supportedLevel,
-} from "./feature-level.ts";
+} from "../wire/feature-level.ts";
+import { decodeRoleRecord, encodeRoleRecord, type RoleRecord } from "../wire/standby/role-record.ts";
 import { metaKey } from "./keys.ts";
 import { decodeProgress, encodeProgress, type FollowProgress } from "./standby/progress.ts";
-import { decodeRoleRecord, encodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import type { StateStore } from "./state-store.ts";
 import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
 

@@ -1,10 +1,17 @@
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
-import { type ChangeOrigin, encodeOrigin } from "./history/origin.ts";
-import type { KeyRange } from "./key-range.ts";
-import { encodeKeyRecord, encodeLife, type KeyRecord } from "./key-record.ts";
+import { type ChangeOrigin, encodeOrigin } from "../wire/history/origin.ts";
+import type { KeyRange } from "../wire/key-range.ts";
+import { encodeKeyRecord, encodeLife, type KeyRecord } from "../wire/key-record.ts";
+import {
+  deletedRow,
+  isList,
+  pageEnd,
+  type RangeRead,
+  rangeReadBytes,
+  recordRow,
+} from "../wire/range-read.ts";
 import { userKey } from "./keys.ts";
-import { deletedRow, isList, pageEnd, type RangeRead, rangeReadBytes, recordRow } from "./range-read.ts";
 import { endsSlice, mayVisit, RangeScan, type ScanSink, type SliceLimits } from "./scan.ts";
 import type { StateStore, StoredRow } from "./state-store.ts";
 

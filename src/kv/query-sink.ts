@@ -1,9 +1,10 @@
 import { assert } from "../lib/assert.ts";
 import { copyBetween, emptyBytes } from "../lib/bytes.ts";
-import type { KeyRange } from "./key-range.ts";
+import type { KeyRange } from "../wire/key-range.ts";
+import type { Query } from "../wire/query.ts";
 import { userKey } from "./keys.ts";
 import type { Pin } from "./pinned/pin.ts";
-import { isWithinBounds, type Query, type SelectedRow, Selector } from "./query.ts";
+import { isWithinBounds, type SelectedRow, Selector } from "./query-selector.ts";
 import {
   endsSlice,
   mayVisit,

@@ -1,5 +1,5 @@
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
-import type { Status } from "./result-status.ts";
+import type { Status } from "../wire/result-status.ts";
 
 /**
  * The result of a command. It is the same on every replica. A session keeps the results of its commands, so that a repeated

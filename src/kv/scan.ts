@@ -1,7 +1,7 @@
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBetween, emptyBytes, successorOf } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
-import { isOneKey, type KeyRange } from "./key-range.ts";
+import { isOneKey, type KeyRange } from "../wire/key-range.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
 import type { AtSequence, StateStore, StoredRow, StoreIterator } from "./state-store.ts";
 

@@ -21,18 +21,18 @@ import { assert } from "../lib/assert.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
-import { goneResult, noBranches } from "./branches.ts";
-import type { SessionStamp } from "./command-head.ts";
-import { type KeptPayload, KeptPayloads, newPayload } from "./kept-payloads.ts";
-import type { Result } from "./result.ts";
-import { type Status, statusNumber, statusOf } from "./result-status.ts";
+import type { SessionStamp } from "../wire/command-head.ts";
+import { type Status, statusNumber, statusOf } from "../wire/result-status.ts";
 import {
   keptPayloadBytesMax,
   keptPayloadsBytesMax,
   sessionLifeMs,
   sessionResultsMax,
   sessionsMax,
-} from "./state-limits.ts";
+} from "../wire/state-limits.ts";
+import { goneResult, noBranches } from "./branches.ts";
+import { type KeptPayload, KeptPayloads, newPayload } from "./kept-payloads.ts";
+import type { Result } from "./result.ts";
 
 /**
  * A command's result, kept to answer retries. `payload` is the data that the command returned. It is undefined if the data

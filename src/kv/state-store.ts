@@ -3,9 +3,10 @@ import type { Gap } from "../leveldb/read/gaps.ts";
 import type { Counted } from "../leveldb/read/key-counter.ts";
 import type { StoredVersion } from "../leveldb/read/key-versions.ts";
 import type { Span } from "../leveldb/read/span-list.ts";
-import type { KeyHead, Lifetime, StoreRecord, WholeHead } from "../leveldb/record.ts";
+import type { KeyHead, WholeHead } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ColdRead } from "../lib/cold-read.ts";
+import type { Lifetime, StoreRecord } from "../lib/store-record.ts";
 
 /** The methods of `Store` that the state machine uses. Its sequence numbers serve as the database's revisions. */
 export interface StateStore {

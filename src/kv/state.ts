@@ -1,15 +1,15 @@
-import type { BootRow } from "./admitted-boots.ts";
-import type { Author } from "./command-head.ts";
+import type { BootRow } from "../wire/admitted-boots.ts";
+import type { Author } from "../wire/command-head.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
+import { plainPrimary, type RoleRecord } from "../wire/standby/role-record.ts";
+import type { UserChange } from "../wire/users/user-change.ts";
 import { DiskWaits } from "./disk-waits.ts";
 import { ExpiryIndex } from "./expiry/expiry-index.ts";
-import type { FeatureLevel } from "./feature-level.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
 import { type FollowProgress, noProgress } from "./standby/progress.ts";
-import { plainPrimary, type RoleRecord } from "./standby/role-record.ts";
 import type { ReadStore, StateStore } from "./state-store.ts";
 import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
-import type { UserChange } from "./users/user-change.ts";
 import { UserTable } from "./users/user-table.ts";
 
 /** Callbacks for the audit log. The state machine calls them when users or roles change, and when it denies a command. */

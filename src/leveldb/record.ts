@@ -15,28 +15,11 @@
  * **complete** when these fields cover all puts since the key was created. Merges and `Store.getRecord` compute the
  * complete values by combining the key's records (`foldLife`).
  */
+
 import { type Bytes, copyRange, emptyBytes, fromHex } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
+import type { Lifetime, StoreRecord } from "../lib/store-record.ts";
 import { varintLength, writeVarint } from "../lib/varint.ts";
-
-/** The lease and the expiry time of a key. The store only records them; its caller must delete expired keys. */
-export interface Lifetime {
-  /** The id of the lease that the key is attached to, as 16 hexadecimal digits. Absent when the key has no lease. */
-  readonly lease?: string | undefined;
-  /** The time at which the key expires, in ms since 1970. Absent when the key has no time to live. */
-  readonly expires?: number | undefined;
-}
-
-/** The value of a key and its metadata. */
-export interface StoreRecord extends Lifetime {
-  readonly value: Bytes;
-  /** The sequence number of the put that created the key: the first put, or the first one after a deletion. */
-  readonly created: number;
-  /** The sequence number of the put that wrote this value. */
-  readonly modified: number;
-  /** Number of versions since the key was created, including this one. */
-  readonly count: number;
-}
 
 /** What a key's newest version tells by itself, without its value and without its older versions. */
 export interface KeyHead extends Lifetime {
@@ -135,17 +118,6 @@ export function writePutHeader(target: Bytes, offset: number, life: Generation, 
     target[offset + 1]! |= expiryFlag;
     writeVarint(target, at, lifetime.expires);
   }
-}
-
-/** Sets `lease` and `expires` on `record`, each only if it is defined. Returns the same `record`. */
-export function withLifetime<Fields extends object>(
-  record: Fields,
-  { lease, expires }: Lifetime,
-): Fields & Lifetime {
-  const changed: { lease?: string; expires?: number } = record;
-  if (lease !== undefined) changed.lease = lease;
-  if (expires !== undefined) changed.expires = expires;
-  return record;
 }
 
 /** Decodes a record. The value is a view of `bytes`. Throws DecodeError if `bytes` is not a record. */

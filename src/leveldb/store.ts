@@ -31,6 +31,7 @@ import { ColdRead } from "../lib/cold-read.ts";
 import { isCorruption } from "../lib/corrupt-file.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
+import type { Lifetime, StoreRecord } from "../lib/store-record.ts";
 import {
   filesPerMemtable,
   hugeWriteBytes,
@@ -64,7 +65,7 @@ import { MergingIterator } from "./read/merging-iterator.ts";
 import type { Span } from "./read/span-list.ts";
 import { type VersionVisitor, walkVersionsIn } from "./read/version-walk.ts";
 import { View } from "./read/view.ts";
-import type { KeyHead, Lifetime, StoreRecord, WholeHead } from "./record.ts";
+import type { KeyHead, WholeHead } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
 import { BlockCache } from "./run/block-cache.ts";
 import { RunDirectory, type StoreEnv } from "./run/run-directory.ts";

@@ -13,7 +13,7 @@ import { restoredRevision, restoredState } from "../backup/restored-state.ts";
 import type { SavedRow } from "../backup/state-row.ts";
 import type { ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
-import { allowFilesOf, checkFeatureLevel, supportedLevel } from "../kv/feature-level.ts";
+import { allowFilesOf } from "../kv/commands/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import type { InstallHooks } from "../leveldb/install/install.ts";
 import { Store } from "../leveldb/store.ts";
@@ -22,6 +22,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import { restoredEntry } from "../replica/datadir/data-directory.ts";
 import { type Origin, unstartedIdentity, writeIdentity } from "../replica/datadir/identity.ts";
+import { checkFeatureLevel, supportedLevel } from "../wire/feature-level.ts";
 import { names, namesWithRole } from "./layout.ts";
 import { openDirectory } from "./open.ts";
 

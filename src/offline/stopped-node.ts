@@ -8,7 +8,6 @@ import type { StateRow } from "../backup/state-row.ts";
 import type { Disk } from "../env/disk/disk.ts";
 import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { localPrefix } from "../kv/keys.ts";
 import { readMeta } from "../kv/meta.ts";
@@ -29,6 +28,7 @@ import {
 } from "../replica/datadir/data-directory.ts";
 import { ignoringDiskErrors } from "../replica/datadir/scratch.ts";
 import { type Members, noMembers } from "../replica/members/members.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
 import { inspectDirectory } from "./inspect.ts";
 import { type OpenDirectory, openDirectory } from "./open.ts";
 import { OldStateMachine } from "./version-0.1/old-state-machine.ts";

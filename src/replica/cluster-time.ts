@@ -1,9 +1,9 @@
-import { encodeCommand } from "../kv/command.ts";
-import { nobody } from "../kv/command-head.ts";
-import { commandTimeMsMax } from "../kv/state-limits.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { isQuorum, quorumIndex } from "../raft/quorum.ts";
 import type { NodeId, RaftMessage, Term } from "../raft/types.ts";
+import { encodeCommand } from "../wire/command.ts";
+import { nobody } from "../wire/command-head.ts";
+import { commandTimeMsMax } from "../wire/state-limits.ts";
 import { medianOffset } from "./median-offset.ts";
 import type { UsedParts } from "./member-parts.ts";
 import type { DiskSpace } from "./space/disk-space.ts";

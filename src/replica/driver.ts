@@ -9,7 +9,6 @@
  */
 
 import type { Timer } from "../env/clock.ts";
-import { minSupportedLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -28,6 +27,7 @@ import type {
   Write,
 } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
+import { minSupportedLevel } from "../wire/feature-level.ts";
 import { Applier, type ApplierOptions } from "./applier.ts";
 import { DriverMeter } from "./driver-meter.ts";
 import type { LogCompaction } from "./log-compaction.ts";

@@ -1,7 +1,7 @@
-import { checkCommand, levelOfType } from "../kv/command.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Entry, RaftMessage } from "../raft/types.ts";
+import { checkCommand, levelOfType } from "../wire/command.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
 import { decodeMembers, type Members } from "./members/members.ts";
 import { commandBytesMax, membersMax } from "./replica-limits.ts";
 

@@ -1,8 +1,8 @@
 import { shareMs, TimeShare } from "../env/scheduler.ts";
-import { sweepCommand } from "../kv/command.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
+import { sweepCommand } from "../wire/command.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { UsedParts } from "./member-parts.ts";
 import type { Quota } from "./space/quota.ts";

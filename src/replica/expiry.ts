@@ -1,6 +1,6 @@
-import { expireCommand } from "../kv/command.ts";
 import type { Result } from "../kv/result.ts";
-import { expireCountMax } from "../kv/state-limits.ts";
+import { expireCommand } from "../wire/command.ts";
+import { expireCountMax } from "../wire/state-limits.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { UsedParts } from "./member-parts.ts";
 

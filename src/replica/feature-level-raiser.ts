@@ -1,9 +1,9 @@
 import { remainingWaitMs } from "../api/upgrade.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
-import { featureLevelCommand } from "../kv/command.ts";
-import { type FeatureLevel, minSupportedLevel } from "../kv/feature-level.ts";
-import type { Status } from "../kv/result-status.ts";
 import type { NodeId } from "../raft/types.ts";
+import { featureLevelCommand } from "../wire/command.ts";
+import { type FeatureLevel, minSupportedLevel } from "../wire/feature-level.ts";
+import type { Status } from "../wire/result-status.ts";
 import { foundingLevel } from "./datadir/data-directory.ts";
 import type { MemberParts } from "./member-parts.ts";
 import type { Member } from "./members/members.ts";

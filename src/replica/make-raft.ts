@@ -1,8 +1,8 @@
 import { earlyElectionOf } from "../config/defaults.ts";
 import type { Prng } from "../env/prng.ts";
-import { tagLevel } from "../kv/feature-level.ts";
 import { isVoter } from "../raft/quorum.ts";
 import { Raft } from "../raft/raft.ts";
+import { tagLevel } from "../wire/feature-level.ts";
 import { decodeLogMembers } from "./datadir/data-directory.ts";
 import type { StorageParts, UsedParts } from "./member-parts.ts";
 import { storedMembers } from "./members/known-members.ts";

@@ -1,10 +1,10 @@
 import type { Logger, ServerConfig } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Env } from "../env/env.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { KvraftError } from "../lib/error.ts";
 import type { NodeId, RaftMessage } from "../raft/types.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
 import type { BackgroundJobs } from "./background-jobs.ts";
 import type { InboundPeers } from "./boots/process-links.ts";
 import type { DataDirectory } from "./datadir/data-directory.ts";

@@ -1,11 +1,11 @@
-import { type FeatureLevel, passwordsLevel } from "../kv/feature-level.ts";
 import { metaKey, usersPrefix } from "../kv/keys.ts";
 import { encodeMeta, readMeta } from "../kv/meta.ts";
-import { decodeUserRow, encodeUserRow } from "../kv/users/user-rows.ts";
 import { decodeRows, writeRow } from "../leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord } from "../leveldb/record.ts";
 import { type Bytes, equalBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
+import { type FeatureLevel, passwordsLevel } from "../wire/feature-level.ts";
+import { decodeUserRow, encodeUserRow } from "../wire/users/user-rows.ts";
 
 /**
  * Returns a chunk of a snapshot for a client of an earlier release, which refuses a meta row above its own `level`.

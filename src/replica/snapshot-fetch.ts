@@ -5,12 +5,13 @@ import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../api
 import { Backoff } from "../env/tasks/backoff.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
-import { allowFilesOf, problemOfFeatureLevel } from "../kv/feature-level.ts";
+import { allowFilesOf } from "../kv/commands/feature-level.ts";
 import type { Install } from "../leveldb/install/install.ts";
 import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
+import { problemOfFeatureLevel } from "../wire/feature-level.ts";
 import type { UsedParts } from "./member-parts.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "./replica-limits.ts";
 import type { DiskSpace } from "./space/disk-space.ts";

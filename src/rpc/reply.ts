@@ -2,16 +2,16 @@
  * The wire format of replies to clients. A reply is a status followed by either an answer or a refusal. The right column
  * says when each form is used:
  *
- *     reply    = status u8 (kv/result-status.ts), answer | refusal
+ *     reply    = status u8 (wire/result-status.ts), answer | refusal
  *     answer   = term varint, revision varint, fields bytes, payload      status OK, ErrNoKey, and the like (`isDecided`)
  *     refusal  = flags u8, leader bytes, text bytes, timeMs varint, [revision varint], [reason u8]    the others
  *     flags    = retryable 1 | wasProposed 2 | hasRevision 4 | hasReason 8
  *     payload  = value bytes                                                     Get that found its key
- *              | record (kv/key-record.ts)                                       the same, with the flag `withLife`
+ *              | record (wire/key-record.ts)                                       the same, with the flag `withLife`
  *              | text bytes                                                      Status: JSON
  *              | isLeader u8, leader bytes                                       IsLeader
  *              | index varint, [leaseMs varint]                                  ReadIndex: apply this entry, then read
- *              | page (kv/range-read.ts)                                         Range
+ *              | page (wire/range-read.ts)                                         Range
  *              | nothing                                                         the rest
  *
  * In an answer, `term` and `revision` are those of the answering node. `fields` holds optional fields, each as (tag u8,

@@ -5,8 +5,8 @@
  *     options = the sum of these bits: stale 1, mayForward 2, isForwarded 4
  *     field   = tag u8, bytes            tag 1: userGeneration u32. Unknown tags are skipped
  *     Get         = head, flags u8 (1: `withLife`), key bytes
- *     Put, Delete, Propose = head, command        (kv/command.ts), up to the end
- *     Range       = head, range-read              (kv/range-read.ts)
+ *     Put, Delete, Propose = head, command        (wire/command.ts), up to the end
+ *     Range       = head, range-read              (wire/range-read.ts)
  *     IsLeader, Status = head
  *     ReadIndex   = head, [1]                     1: the leader of a standby need not ask its source
  *
@@ -16,7 +16,7 @@
  * - `mayForward`: a follower may forward the request to the leader.
  * - `isForwarded`: a member has forwarded the request. Clients never set this option.
  * - `withLife`: the reply also has the metadata of the key, such as its revisions.
- * - `principal`, `userGeneration`: the user of a forwarded request (kv/users/login.ts). Ignored in other requests.
+ * - `principal`, `userGeneration`: the user of a forwarded request (wire/users/login.ts). Ignored in other requests.
  *
  * Example, a request with 5 seconds left: 04 88 27 00 00.
  */

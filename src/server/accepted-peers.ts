@@ -1,4 +1,3 @@
-import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { NodeId, RaftMessage } from "../raft/types.ts";
@@ -8,6 +7,7 @@ import type {} from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { frameKind } from "../rpc/frame.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
 
 /** The incoming connections from peers, on all ports of this server. */
 export interface PeerListeners {

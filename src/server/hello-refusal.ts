@@ -1,9 +1,9 @@
 import { parseFindableAddress } from "../address/address.ts";
-import { minSupportedLevel, minSupportedRelease } from "../kv/feature-level.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type Hello, noId } from "../rpc/hello.ts";
 import type { Greeting } from "../rpc/listener.ts";
+import { minSupportedLevel, minSupportedRelease } from "../wire/feature-level.ts";
 
 /**
  * Checks a hello (a connection's handshake). Returns why this server refuses it, or undefined. The main rules are:

@@ -1,9 +1,5 @@
 import { hasOpenPeerPort } from "../config/exposure.ts";
 import { argon2 } from "../env/crypto/passwords.ts";
-import { decodeCommand, usersCommand } from "../kv/command.ts";
-import type { Status } from "../kv/result-status.ts";
-import { clusterLogin } from "../kv/users/login.ts";
-import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { advice, worded } from "../lib/advice.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -18,6 +14,10 @@ import { Logins } from "../service/access/logins.ts";
 import { PasswordChecks } from "../service/access/password-checks.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
+import { decodeCommand, usersCommand } from "../wire/command.ts";
+import type { Status } from "../wire/result-status.ts";
+import { clusterLogin } from "../wire/users/login.ts";
+import { secretBytes, type UserChange } from "../wire/users/user-change.ts";
 
 export interface NodeUsersOptions {
   readonly audit?: AuditLog | undefined;

@@ -2,9 +2,9 @@ import type { MemberUpgradeStatus } from "../api/status.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
 import { fieldOfSetting, type SettingRows } from "../config/setting.ts";
 import { serverSettings } from "../config/settings.ts";
-import { featuresAbove, firstReleaseOf } from "../kv/feature-level.ts";
 import { compareVersions } from "../lib/version.ts";
 import type { Replica } from "../replica/replica.ts";
+import { featuresAbove, firstReleaseOf } from "../wire/feature-level.ts";
 
 /** What a member's status says about upgrades and rollbacks. */
 export function upgradeReportOf({

@@ -1,17 +1,17 @@
 /** Single attempts of the calls of `KeyValues`: requests to `RequestProcessor` whose answer is a promise. */
 
 import { ServiceError } from "../api/service-error.ts";
-import { transactionCommand } from "../kv/command.ts";
-import type { KeyRecord } from "../kv/key-record.ts";
 import type { ChosenBranch } from "../kv/pinned/branch-choice.ts";
 import type { Pin } from "../kv/pinned/pin.ts";
-import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
-import { isDecided, type Status } from "../kv/result-status.ts";
-import type { Transaction } from "../kv/transaction/transaction.ts";
-import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
+import { transactionCommand } from "../wire/command.ts";
+import type { KeyRecord } from "../wire/key-record.ts";
+import type { RangeRead } from "../wire/range-read.ts";
+import { isDecided, type Status } from "../wire/result-status.ts";
+import type { Transaction } from "../wire/transaction/transaction.ts";
+import type { Login } from "../wire/users/login.ts";
 import type {
   Caller,
   CallerIdentity,

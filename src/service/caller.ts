@@ -1,18 +1,18 @@
-import type { SessionStamp } from "../kv/command-head.ts";
-import type { KeyRecord } from "../kv/key-record.ts";
 import type { ChosenBranch } from "../kv/pinned/branch-choice.ts";
 import type { Pin } from "../kv/pinned/pin.ts";
-import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
-import type { Status } from "../kv/result-status.ts";
 import type { SliceLimits } from "../kv/scan.ts";
-import type { Transaction } from "../kv/transaction/transaction.ts";
-import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Age } from "../replica/freshness.ts";
 import { Reservation } from "../rpc/memory/reservation.ts";
 import type { RefusalReason } from "../rpc/reply.ts";
+import type { SessionStamp } from "../wire/command-head.ts";
+import type { KeyRecord } from "../wire/key-record.ts";
+import type { RangeRead } from "../wire/range-read.ts";
+import type { Status } from "../wire/result-status.ts";
+import type { Transaction } from "../wire/transaction/transaction.ts";
+import type { Login } from "../wire/users/login.ts";
 
 /**
  * The connection that a request came from. The service takes turns between connections, and answers a few reads from each.

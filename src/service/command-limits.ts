@@ -1,35 +1,16 @@
 import type { Limits } from "../config/config.ts";
-import type { LogCommand } from "../kv/command.ts";
-import type { Status } from "../kv/result-status.ts";
-import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { commandBytesMax } from "../replica/replica-limits.ts";
+import type { KeyCommand } from "../wire/command-facts.ts";
+import type { Status } from "../wire/result-status.ts";
+import type { Transaction, TxnOperation } from "../wire/transaction/transaction.ts";
 
 /** The reason why a request is refused. */
 export interface Problem {
   readonly status: Status;
   readonly text: string;
 }
-
-/** The commands that come as requests: from clients, or `backups`, `role` and `follow` from a member. */
-export type KeyCommand = Extract<
-  LogCommand,
-  {
-    readonly type:
-      | "put"
-      | "delete"
-      | "transaction"
-      | "compact"
-      | "purge"
-      | "renew"
-      | "users"
-      | "backups"
-      | "role"
-      | "follow"
-      | "test";
-  }
->;
 
 type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
 

@@ -1,6 +1,6 @@
-import type { SessionStamp } from "../kv/command-head.ts";
-import type { Status } from "../kv/result-status.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { SessionStamp } from "../wire/command-head.ts";
+import type { Status } from "../wire/result-status.ts";
 import type { Caller, Read } from "./caller.ts";
 
 /**

@@ -1,8 +1,8 @@
-import type { LogCommand } from "../kv/command.ts";
-import { idempotencyLifeMs } from "../kv/state-limits.ts";
 import { roundedSize } from "../lib/text.ts";
 import { idempotencyBytesMaxFor } from "../replica/member-memory.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import { idempotencyLifeMs } from "../wire/state-limits.ts";
 import type { Problem } from "./command-limits.ts";
 
 /** Whether the command repeats a request that was applied, so that no limit on new data concerns it. */

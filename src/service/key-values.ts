@@ -2,34 +2,34 @@ import { ServiceError } from "../api/service-error.ts";
 import type { Clock } from "../env/clock.ts";
 import { backoffMs } from "../env/tasks/backoff.ts";
 import { sleep, withTimeout } from "../env/tasks/waits.ts";
+import { beginsWithJump } from "../kv/history/restored-revision.ts";
+import type { Result } from "../kv/result.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
+import { ByteReader, DecodeError } from "../lib/codec.ts";
+import type { Raft } from "../raft/raft.ts";
+import type { Replica } from "../replica/replica.ts";
 import {
   backupsCommand,
   bytesOfCommand,
   checkCommand,
   compactCommand,
   decodeCommand,
-  type LogCommand,
   renewCommand,
   sessionlessPut,
   sessionlessTransaction,
   usersCommand,
-} from "../kv/command.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
-import { beginsWithJump } from "../kv/history/restored-revision.ts";
-import type { Selection } from "../kv/history/watch-messages.ts";
-import type { KeyRecord } from "../kv/key-record.ts";
-import { decodeLeasePage, type ListedLease, leasesRead } from "../kv/lease/lease-read.ts";
-import type { Query } from "../kv/query.ts";
-import { decodePage, decodeRangeRead, type PageRow, type RangeRead } from "../kv/range-read.ts";
-import type { Result } from "../kv/result.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
-import type { Transaction } from "../kv/transaction/transaction.ts";
-import { decodeTransactionResult, type TransactionResult } from "../kv/transaction/transaction-result.ts";
-import type { UserChange } from "../kv/users/user-change.ts";
-import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
-import { ByteReader, DecodeError } from "../lib/codec.ts";
-import type { Raft } from "../raft/raft.ts";
-import type { Replica } from "../replica/replica.ts";
+} from "../wire/command.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
+import type { Selection } from "../wire/history/watch-messages.ts";
+import type { KeyRecord } from "../wire/key-record.ts";
+import { decodeLeasePage, type ListedLease, leasesRead } from "../wire/lease/lease-read.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import type { Query } from "../wire/query.ts";
+import { decodePage, decodeRangeRead, type PageRow, type RangeRead } from "../wire/range-read.ts";
+import type { Transaction } from "../wire/transaction/transaction.ts";
+import { decodeTransactionResult, type TransactionResult } from "../wire/transaction/transaction-result.ts";
+import type { UserChange } from "../wire/users/user-change.ts";
 import {
   type AsyncCaller,
   type Attempt,

@@ -1,10 +1,10 @@
-import type { LogCommand } from "../kv/command.ts";
 import { leaseBytesMaxFor, leaseBytesOf, leaseGrowthOf, onlyBeginsLeases } from "../kv/lease/lease-memory.ts";
 import { Queue } from "../lib/queue.ts";
 import { roundedSize } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import { operationsOf } from "../wire/work.ts";
 import type { Problem } from "./command-limits.ts";
-import { operationsOf } from "./needs-space.ts";
 
 /** New leases and their first keys may exceed the limit by this part. */
 const beginningsPart = 1 / 32;

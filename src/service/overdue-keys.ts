@@ -1,5 +1,5 @@
-import type { GetOperation, Transaction } from "../kv/transaction/transaction.ts";
 import { type Bytes, keyAsMapKey } from "../lib/bytes.ts";
+import type { GetOperation, Transaction } from "../wire/transaction/transaction.ts";
 
 /** One command ends at most this many overdue keys. */
 const keysMax = 256;

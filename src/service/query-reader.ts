@@ -1,23 +1,23 @@
 import { ServiceError, TooManyToSort } from "../api/service-error.ts";
-import { transactionCommand } from "../kv/command.ts";
 import { userKey } from "../kv/keys.ts";
 import type { Pin } from "../kv/pinned/pin.ts";
-import type { Query } from "../kv/query.ts";
 import { QuerySink, type RowSink } from "../kv/query-sink.ts";
-import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { ScanProgress, SliceLimits } from "../kv/scan.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
-import type { Transaction } from "../kv/transaction/transaction.ts";
-import {
-  decodeTransactionResult,
-  type OperationResult,
-  type Row,
-} from "../kv/transaction/transaction-result.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
 import type { Reservation } from "../rpc/memory/reservation.ts";
+import { transactionCommand } from "../wire/command.ts";
+import type { Query } from "../wire/query.ts";
+import type { RangeRead } from "../wire/range-read.ts";
+import type { Transaction } from "../wire/transaction/transaction.ts";
+import {
+  decodeTransactionResult,
+  type OperationResult,
+  type Row,
+} from "../wire/transaction/transaction-result.ts";
 import { type AsyncCaller, ReadAttempt, readBytes } from "./attempts.ts";
 import { type ClientConnection, ownSource, type QueryRead } from "./caller.ts";
 

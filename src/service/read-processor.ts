@@ -1,10 +1,11 @@
-import { transactionCommand } from "../kv/command.ts";
-import type { Status } from "../kv/result-status.ts";
-import { haltOf, roleRefusalOf } from "../kv/standby/refusal.ts";
-import { clusterLogin } from "../kv/users/login.ts";
+import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import { assert } from "../lib/assert.ts";
 import { roundedAge } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
+import { transactionCommand } from "../wire/command.ts";
+import type { Status } from "../wire/result-status.ts";
+import { haltOf } from "../wire/standby/role-record.ts";
+import { clusterLogin } from "../wire/users/login.ts";
 import { ownSource, type Read } from "./caller.ts";
 import { keyProblemOf } from "./command-limits.ts";
 import { ReadQueue } from "./read-queue.ts";

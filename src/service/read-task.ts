@@ -1,16 +1,16 @@
 import type { TimeShare } from "../env/scheduler.ts";
-import type { KeyRecord } from "../kv/key-record.ts";
 import { BranchChoice } from "../kv/pinned/branch-choice.ts";
 import { OverdueSearch } from "../kv/pinned/overdue-search.ts";
 import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
 import { PinnedTransaction } from "../kv/pinned/pinned-transaction.ts";
-import { isAboutLeases } from "../kv/range-read.ts";
 import type { SliceLimits } from "../kv/scan.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { KeyRecord } from "../wire/key-record.ts";
+import { isAboutLeases } from "../wire/range-read.ts";
 import type {
   ClientConnection,
   KeyRead,

@@ -1,8 +1,8 @@
-import { decodeSessionOf, type SessionStamp } from "../kv/command-head.ts";
 import type { Result } from "../kv/result.ts";
-import { keptPayloadBytesMax, returnedBytesMax } from "../kv/state-limits.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
+import { decodeSessionOf, type SessionStamp } from "../wire/command-head.ts";
+import { keptPayloadBytesMax, returnedBytesMax } from "../wire/state-limits.ts";
 
 /** A client whose reply was lost with the leader finds the next leader within this time. */
 const keptMs = 10_000;

@@ -1,13 +1,13 @@
-import { joinedRenewCommand } from "../kv/command.ts";
-import { nobody } from "../kv/command-head.ts";
-import { acceptsUndecided, type Renewal, undecidedTtlMs } from "../kv/commands/renew.ts";
-import { leaseIdBytes } from "../kv/lease/lease-rows.ts";
 import type { Result } from "../kv/result.ts";
-import type { Status } from "../kv/result-status.ts";
-import { renewalsMax } from "../kv/state-limits.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
+import { joinedRenewCommand } from "../wire/command.ts";
+import { nobody } from "../wire/command-head.ts";
+import { acceptsUndecided, type Renewal, undecidedTtlMs } from "../wire/commands/renew.ts";
+import { leaseIdBytes } from "../wire/lease/lease-id.ts";
+import type { Status } from "../wire/result-status.ts";
+import { renewalsMax } from "../wire/state-limits.ts";
 import type { Caller, Proposer } from "./caller.ts";
 
 interface RenewalRequest extends Renewal {

@@ -1,10 +1,10 @@
-import type { LogCommand } from "../kv/command.ts";
 import { renewerRights } from "../kv/commands/renew.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
-import type { TxnOperation } from "../kv/transaction/transaction.ts";
-import type { UserChange } from "../kv/users/user-change.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import type { TxnOperation } from "../wire/transaction/transaction.ts";
+import type { UserChange } from "../wire/users/user-change.ts";
 import type { RenewalBatch } from "./renewal-batch.ts";
 
 /** What a proposed entry may do to the outcome of later renewals. */

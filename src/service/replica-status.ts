@@ -1,12 +1,12 @@
 import type { AdminReply } from "../api/call-reply.ts";
 import type { StatusOfMember } from "../api/calls/cluster.ts";
 import { ServiceError } from "../api/service-error.ts";
-import type { ChangeOrigin } from "../kv/history/origin.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Age } from "../replica/freshness.ts";
 import type { Member } from "../replica/members/members.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { ChangeOrigin } from "../wire/history/origin.ts";
 
 export interface PeerAnswer {
   readonly member: Member;

@@ -1,6 +1,6 @@
 import type { Clock } from "../env/clock.ts";
-import { isDecided, isRetryable, type Status, statuses, statusNumber } from "../kv/result-status.ts";
 import { Histogram } from "../lib/histogram.ts";
+import { isDecided, isRetryable, type Status, statuses, statusNumber } from "../wire/result-status.ts";
 import type { ActivityCounter } from "./activity/activity-counter.ts";
 import type { MeteredRequest } from "./activity/metered-request.ts";
 

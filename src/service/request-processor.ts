@@ -1,13 +1,13 @@
-import type { LogCommand } from "../kv/command.ts";
 import type { Result } from "../kv/result.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Entry } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
+import { isRequest } from "../wire/command-facts.ts";
+import type { LogCommand } from "../wire/log-command.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Authorizer } from "./access/authorizer.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
 import type { Caller, ClientConnection } from "./caller.ts";
-import type { KeyCommand } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { ReadProcessor } from "./read-processor.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -62,7 +62,7 @@ export class RequestProcessor implements RequestContext {
    * copied, so that the log entry does not keep the whole buffer in memory.
    */
   propose(caller: Caller, command: LogCommand, bytes: Bytes, chunk: Bytes): void {
-    if (!isForClients(command))
+    if (!isRequest(command))
       return caller.refused("NoKeyValue", `Clients cannot propose a ${command.type} command`);
     if (command.type === "transaction" && this.writes.isRead(command, bytes))
       return this.reads.read(new TransactionRequest(caller, command, bytes, chunk));
@@ -72,7 +72,7 @@ export class RequestProcessor implements RequestContext {
   /** Like `propose`, for a command that this member has encoded. A change of the leader does not fail it. */
   proposeOwn(caller: Caller, command: LogCommand, bytes: Bytes): void {
     const isRead = command.type === "transaction" && this.writes.isRead(command, bytes);
-    if (!isRead && isForClients(command) && this.#tagged.accepts(command))
+    if (!isRead && isRequest(command) && this.#tagged.accepts(command))
       this.#tagged.propose(caller, command, bytes);
     else this.propose(caller, command, bytes, bytes);
   }
@@ -135,22 +135,4 @@ export class RequestProcessor implements RequestContext {
     this.#tagged.stop();
     this.lostLeadership();
   }
-}
-
-const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type"]>([
-  "put",
-  "delete",
-  "transaction",
-  "compact",
-  "purge",
-  "renew",
-  "users",
-  "backups",
-  "role",
-  "follow",
-  "test",
-]);
-
-function isForClients(command: LogCommand): command is KeyCommand {
-  return clientCommands.has(command.type);
 }

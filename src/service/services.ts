@@ -1,8 +1,6 @@
 import { ServiceError } from "../api/service-error.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Scope } from "../env/tasks/scope.ts";
-import type { ChangeOrigin } from "../kv/history/origin.ts";
-import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { ChangeSource } from "../replica/history/change-source.ts";
 import type { Scrub } from "../replica/scrub.ts";
@@ -11,6 +9,8 @@ import type { Ledger } from "../rpc/memory/ledger.ts";
 import type { PortShare } from "../rpc/port-share.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 import type { Standby } from "../standby/standby.ts";
+import type { ChangeOrigin } from "../wire/history/origin.ts";
+import { clusterLogin, type Login } from "../wire/users/login.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { Logins } from "./access/logins.ts";

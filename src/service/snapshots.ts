@@ -1,9 +1,7 @@
 import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../api/calls/snapshots.ts";
 import type { Limits } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
 import { localPrefix, signingKeysKey } from "../kv/keys.ts";
-import type { Status } from "../kv/result-status.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -12,6 +10,8 @@ import type { SentState } from "../replica/members/caught-up.ts";
 import { rowsAtLevel } from "../replica/older-client-rows.ts";
 import type { Replica } from "../replica/replica.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "../replica/replica-limits.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
+import type { Status } from "../wire/result-status.ts";
 import {
   clientPiecesMax,
   clientSnapshotsMax,

@@ -1,16 +1,18 @@
-import type { LogCommand } from "../kv/command.ts";
 import { userKey, userKeysEnd } from "../kv/keys.ts";
-import { changedBytesMax } from "../kv/state-limits.ts";
-import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Index } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { tombstoneFactor } from "../replica/space/budget.ts";
 import type { StoredBytes } from "../replica/space/disk-space.ts";
-import type { Work } from "../replica/space/space-rules.ts";
 import { orZeroIfCorrupt } from "../replica/space/usage-gauge.ts";
+import { workOf } from "../wire/command-facts.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import { changedBytesMax } from "../wire/state-limits.ts";
+import type { Transaction } from "../wire/transaction/transaction.ts";
+import type { Work } from "../wire/work.ts";
+import { operationsOf } from "../wire/work.ts";
 import type { Problem } from "./command-limits.ts";
-import { longestNameOf, nameBytesOf, operationsOf, workOf, writesFromState } from "./needs-space.ts";
+import { longestNameOf, nameBytesOf, writesFromState } from "./needs-space.ts";
 import { freeingSpace } from "./request-context.ts";
 
 /** Smaller values are not worth tracking until they are applied. */

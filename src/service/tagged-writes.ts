@@ -1,7 +1,7 @@
 /**
  * Carries the writes that have no session through a change of the leader, and applies each at most once.
  *
- * Each attempt gets a tag (kv/command-tag.ts) with this member's term, and a leader appends it only in that term. The terms
+ * Each attempt gets a tag (command-tag.ts) with this member's term, and a leader appends it only in that term. The terms
  * in a log never fall. So this member, which applies the log anyway, learns the outcome without the leader's reply:
  *
  * - If it meets the tag, the write is done, and the result is at hand, however large it is.
@@ -11,32 +11,23 @@
  * snapshot has replaced entries that may have held the tag.
  */
 
-import { attemptOfTag, withTag } from "../kv/command-tag.ts";
-import { tagLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
-import type { Status } from "../kv/result-status.ts";
-import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
+import { commandFacts, type KeyCommand } from "../wire/command-facts.ts";
+import { attemptOfTag, withTag } from "../wire/command-tag.ts";
+import { tagLevel } from "../wire/feature-level.ts";
+import type { Status } from "../wire/result-status.ts";
+import type { Login } from "../wire/users/login.ts";
 import type { Caller, ClientConnection, RefusalFacts } from "./caller.ts";
-import type { KeyCommand } from "./command-limits.ts";
 import type { WriteProcessor } from "./write-processor.ts";
 
 /** A write waits at most this long for an election, and for the writes before it. This member may be far behind. */
 const holdMsMax = 1000;
 /** A write with less time is not held, because a hold ends only at a tick. */
 const heldTimeoutMsMin = 300;
-
-/** The commands of clients. A renewal may be applied twice, and a server checks the state before it repeats its own. */
-const taggedTypes: ReadonlySet<KeyCommand["type"]> = new Set<KeyCommand["type"]>([
-  "put",
-  "delete",
-  "transaction",
-  "compact",
-  "users",
-]);
 
 interface Write {
   readonly caller: Caller;
@@ -67,7 +58,7 @@ export class TaggedWrites {
 
   accepts({ type, session }: KeyCommand): boolean {
     if (session !== undefined || this.#isStopped) return false;
-    return taggedTypes.has(type) && this.#replica.machine.featureLevel >= tagLevel;
+    return commandFacts[type].isTagged && this.#replica.machine.featureLevel >= tagLevel;
   }
 
   /** `command` and `bytes` must not point into a receive buffer. */

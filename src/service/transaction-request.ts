@@ -1,10 +1,10 @@
-import { decodeCommand } from "../kv/command.ts";
-import type { TransactionCommand } from "../kv/commands/transaction.ts";
 import type { Result } from "../kv/result.ts";
-import type { Status } from "../kv/result-status.ts";
-import type { Transaction } from "../kv/transaction/transaction.ts";
-import type { Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
+import { decodeCommand } from "../wire/command.ts";
+import type { TransactionCommand } from "../wire/commands/transaction.ts";
+import type { Status } from "../wire/result-status.ts";
+import type { Transaction } from "../wire/transaction/transaction.ts";
+import type { Login } from "../wire/users/login.ts";
 import type { Caller, ClientConnection, RefusalFacts, TransactionRead } from "./caller.ts";
 
 /** About how much memory a decoded comparison or operation takes. */

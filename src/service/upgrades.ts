@@ -1,6 +1,6 @@
 import { ServiceError } from "../api/service-error.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
 
 const pollEveryMs = 10;
 

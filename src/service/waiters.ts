@@ -1,7 +1,7 @@
-import type { SessionStamp } from "../kv/command-head.ts";
 import { assert } from "../lib/assert.ts";
 import { Queue } from "../lib/queue.ts";
 import type { EntryId } from "../raft/types.ts";
+import type { SessionStamp } from "../wire/command-head.ts";
 
 /** One request that waits until a log entry is applied. `Reply` is the object that sends the answer to the client. */
 export interface Waiter<Reply> extends EntryId {

@@ -1,13 +1,13 @@
 import type { Clock } from "../env/clock.ts";
-import { decodeCommand } from "../kv/command.ts";
 import type { Result } from "../kv/result.ts";
-import type { Status } from "../kv/result-status.ts";
-import type { Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
 import type { Driver } from "../replica/driver.ts";
+import { decodeCommand } from "../wire/command.ts";
+import type { KeyCommand } from "../wire/command-facts.ts";
+import type { Status } from "../wire/result-status.ts";
+import type { Login } from "../wire/users/login.ts";
 import { type Caller, type ClientConnection, ownSource, type RefusalFacts, writeIdOf } from "./caller.ts";
-import type { KeyCommand } from "./command-limits.ts";
 import { WriteWindow, workOfCommand } from "./write-window.ts";
 
 /** Beyond these limits of memory and time, or a third of its own time, a held write starts however full the window is. */

@@ -1,5 +1,5 @@
-import type { LogCommand } from "../kv/command.ts";
-import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
+import type { LogCommand } from "../wire/log-command.ts";
+import type { Transaction, TxnOperation } from "../wire/transaction/transaction.ts";
 
 /** Work is measured in bytes. A key costs the members about as much CPU time as this many bytes of a value. */
 const keyWork = 1024;

@@ -4,13 +4,13 @@
 
 import { ServiceError } from "../api/service-error.ts";
 import type { Limits, ServerConfig } from "../config/config.ts";
-import { type FeatureLevel, passwordsLevel } from "../kv/feature-level.ts";
-import type { StateChange } from "../kv/history/state-change.ts";
-import { attachedBytesMax, leasesMax } from "../kv/state-limits.ts";
-import { decodeUserRow } from "../kv/users/user-rows.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { abridged } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
+import { type FeatureLevel, passwordsLevel } from "../wire/feature-level.ts";
+import type { StateChange } from "../wire/history/state-change.ts";
+import { attachedBytesMax, leasesMax } from "../wire/state-limits.ts";
+import { decodeUserRow } from "../wire/users/user-rows.ts";
 import { LastingHalt, SourceError } from "./source.ts";
 
 export function checkChange(change: StateChange, config: ServerConfig, level: FeatureLevel): void {

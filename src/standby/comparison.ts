@@ -1,9 +1,9 @@
 import type { RecordPage } from "../api/calls/standby.ts";
 import { ServiceError } from "../api/service-error.ts";
-import type { KeyRecord } from "../kv/key-record.ts";
-import type { RangeRead } from "../kv/range-read.ts";
 import { type Bytes, compareBytes, equalBytes, successorOf } from "../lib/bytes.ts";
 import type { ComparedRange, DifferingKey } from "../lib/standby-status.ts";
+import type { KeyRecord } from "../wire/key-record.ts";
+import type { RangeRead } from "../wire/range-read.ts";
 import type { StandbyHost } from "./host.ts";
 import { otherIdentity, SourceError, type StandbySource } from "./source.ts";
 

@@ -1,8 +1,8 @@
-import { compactCommand } from "../kv/command.ts";
-import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { roundedAge } from "../lib/text.ts";
+import { compactCommand } from "../wire/command.ts";
+import type { RoleRecord } from "../wire/standby/role-record.ts";
 import { halt } from "./admission.ts";
 import { asPrimary, type StandbyHost, withoutAttempt } from "./host.ts";
 import { LeaderTask } from "./leader-task.ts";

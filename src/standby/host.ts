@@ -2,15 +2,15 @@ import { ServiceError } from "../api/service-error.ts";
 import type { Logger, ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Scope } from "../env/tasks/scope.ts";
-import { roleCommand } from "../kv/command.ts";
-import type { PageRow, RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
-import { detachmentId, failoverId } from "../kv/standby/promotion-note.ts";
-import { isDetachedPrimary, type RoleRecord, withdrawnMax } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ForcePurpose } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
+import { roleCommand } from "../wire/command.ts";
+import type { PageRow, RangeRead } from "../wire/range-read.ts";
+import { detachmentId, failoverId } from "../wire/standby/promotion-note.ts";
+import { isDetachedPrimary, type RoleRecord, withdrawnMax } from "../wire/standby/role-record.ts";
 import { assertRoleChange } from "./role-invariants.ts";
 
 /** The member on which this module runs. The host's calls never contact a source, and reject with a `ServiceError`. */

@@ -1,7 +1,7 @@
-import { renewCommand } from "../kv/command.ts";
 import { noDeadlineMs } from "../kv/lease/lease-rows.ts";
 import type { StoredLease } from "../kv/lease/lease-table.ts";
-import { renewalsMax } from "../kv/state-limits.ts";
+import { renewCommand } from "../wire/command.ts";
+import { renewalsMax } from "../wire/state-limits.ts";
 import type { StandbyHost } from "./host.ts";
 import type { OldEtcd } from "./source.ts";
 

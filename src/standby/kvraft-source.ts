@@ -11,13 +11,13 @@ import type { StandbySettings } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Env } from "../env/env.ts";
 import { Scope } from "../env/tasks/scope.ts";
-import { standbyLevel, supportedLevel } from "../kv/feature-level.ts";
-import { decodeMirrored } from "../kv/standby/mirrored-changes.ts";
-import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError, withoutAction } from "../lib/error.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
 import { type DialCredentials, withCredentials } from "../rpc/dial-credentials.ts";
+import { standbyLevel, supportedLevel } from "../wire/feature-level.ts";
+import { decodeMirrored } from "../wire/standby/mirrored-changes.ts";
+import type { RoleRecord } from "../wire/standby/role-record.ts";
 import {
   divergence,
   type FeedBatch,

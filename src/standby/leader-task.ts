@@ -1,8 +1,8 @@
 import { ServiceError } from "../api/service-error.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import { Scope, Task } from "../env/tasks/scope.ts";
-import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
+import type { RoleRecord } from "../wire/standby/role-record.ts";
 import { changeRole, notLeading, type StandbyHost } from "./host.ts";
 import type { Reachability } from "./reachability.ts";
 import { SourceError } from "./source.ts";

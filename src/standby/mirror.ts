@@ -1,12 +1,12 @@
 import { ServiceError } from "../api/service-error.ts";
-import { followCommand } from "../kv/command.ts";
-import { type FollowFields, followOutcome } from "../kv/commands/follow.ts";
-import type { StateChange } from "../kv/history/state-change.ts";
-import { encodeMirrored } from "../kv/standby/mirrored-changes.ts";
-import { unknownPosition } from "../kv/standby/progress.ts";
-import { changedBytesMax, clearedBytesMax } from "../kv/state-limits.ts";
 import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
+import { followCommand } from "../wire/command.ts";
+import { type FollowFields, followOutcome } from "../wire/commands/follow.ts";
+import type { StateChange } from "../wire/history/state-change.ts";
+import { encodeMirrored } from "../wire/standby/mirrored-changes.ts";
+import { unknownPosition } from "../wire/standby/source-position.ts";
+import { changedBytesMax, clearedBytesMax } from "../wire/state-limits.ts";
 import { checkChange, checkRoom, finalHalt } from "./admission.ts";
 import type { StandbyHost } from "./host.ts";
 import { divergence, type FeedBatch } from "./source.ts";

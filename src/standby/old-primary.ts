@@ -1,7 +1,7 @@
 import type { SeenStandby } from "../api/status.ts";
 import type { ChangeFeed } from "../kv/history/change-feed.ts";
-import { isDetachedPrimary } from "../kv/standby/role-record.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
+import { isDetachedPrimary } from "../wire/standby/role-record.ts";
 import type { StandbyHost } from "./host.ts";
 import { feedIdleMsMax, seenMsMax } from "./served-feed.ts";
 

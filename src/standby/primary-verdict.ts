@@ -1,14 +1,14 @@
 /** Decides what a primary does about the cluster at `standby.of`: fence itself, report it, or nothing. */
 
 import type { StandbySettings } from "../config/config.ts";
-import { detachmentId, isSplitBrainId, selfFenceId, splitBrainId } from "../kv/standby/promotion-note.ts";
+import type { Trouble } from "../lib/standby-status.ts";
+import { detachmentId, isSplitBrainId, selfFenceId, splitBrainId } from "../wire/standby/promotion-note.ts";
 import {
   hasFailoverMark,
   isDetachedPrimary,
   type RoleRecord,
   reportsSplitBrain,
-} from "../kv/standby/role-record.ts";
-import type { Trouble } from "../lib/standby-status.ts";
+} from "../wire/standby/role-record.ts";
 import { SourceError, type SourceState } from "./source.ts";
 import { replacedClusterId, wasForced } from "./split-brain.ts";
 

@@ -1,4 +1,4 @@
-import { isSelfFenced, reportsSplitBrain } from "../kv/standby/role-record.ts";
+import { isSelfFenced, reportsSplitBrain } from "../wire/standby/role-record.ts";
 import type { ClusterStart } from "./cluster-start.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
 import { isSameTrouble, LeaderTask } from "./leader-task.ts";

@@ -1,10 +1,10 @@
 import type { SourceProbe, StandbyAnswers } from "../api/calls/standby.ts";
 import { ServiceError } from "../api/service-error.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
-import { hasFailoverMark, type RoleRecord } from "../kv/standby/role-record.ts";
 import { assert } from "../lib/assert.ts";
 import type { ForcePurpose, OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
 import { newId } from "../replica/datadir/ids.ts";
+import { hasFailoverMark, type RoleRecord } from "../wire/standby/role-record.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
 import { asDetached, asForcedPrimary, changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { hasNoDeadline } from "./inherited-leases.ts";

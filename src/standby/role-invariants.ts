@@ -1,5 +1,5 @@
-import { isSelfFenced, type RoleRecord } from "../kv/standby/role-record.ts";
 import { assert } from "../lib/assert.ts";
+import { isSelfFenced, type RoleRecord } from "../wire/standby/role-record.ts";
 
 /** Asserts the rules of DESIGN.md before a change of the role record is proposed. A wrong change could cause split brain. */
 export function assertRoleChange(before: RoleRecord, after: RoleRecord, isForced: boolean): void {

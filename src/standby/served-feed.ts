@@ -5,12 +5,12 @@ import { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
 import { type ChangeFeed, EvictedRead } from "../kv/history/change-feed.ts";
 import type { ChangeSteps } from "../kv/history/history-view.ts";
-import type { StateChange } from "../kv/history/state-change.ts";
-import { encodeMirrored } from "../kv/standby/mirrored-changes.ts";
-import type { SourcePosition } from "../kv/standby/progress.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { EntryId } from "../raft/types.ts";
+import type { StateChange } from "../wire/history/state-change.ts";
+import { encodeMirrored } from "../wire/standby/mirrored-changes.ts";
+import type { SourcePosition } from "../wire/standby/source-position.ts";
 import type { StandbyHost } from "./host.ts";
 
 export const feedIdleMsMax = 30_000;

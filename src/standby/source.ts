@@ -2,13 +2,13 @@ import type { FeedStart } from "../api/calls/feed.ts";
 import type { RecordPage, SideSummary } from "../api/calls/standby.ts";
 import type { StandbySettings } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
-import type { StateChange } from "../kv/history/state-change.ts";
-import type { SourcePosition } from "../kv/standby/progress.ts";
-import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ClusterRole, OtherCluster, Trouble, TroubleKind } from "../lib/standby-status.ts";
+import type { FeatureLevel } from "../wire/feature-level.ts";
+import type { StateChange } from "../wire/history/state-change.ts";
+import type { RoleRecord } from "../wire/standby/role-record.ts";
+import type { SourcePosition } from "../wire/standby/source-position.ts";
 
 /**
  * The cluster that a standby follows: kvraft or etcd. Creating a source opens no connection. Each call ends in a bounded

@@ -2,9 +2,9 @@
 
 import type { SideSummary } from "../api/calls/standby.ts";
 import { revisionsAhead } from "../kv/history/restored-revision.ts";
-import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { RoleRecord } from "../wire/standby/role-record.ts";
 
 /**
  * Returns the id of the cluster that a primary has replaced. Without a promotion note, the record keeps that id only until

@@ -2,10 +2,10 @@ import type { FeedStart } from "../api/calls/feed.ts";
 import type { DiskFile } from "../env/disk/disk.ts";
 import type { Env } from "../env/env.ts";
 import { Scope } from "../env/tasks/scope.ts";
-import type { StateChange } from "../kv/history/state-change.ts";
-import { decodeMirrored, encodeMirrored } from "../kv/standby/mirrored-changes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { StateChange } from "../wire/history/state-change.ts";
+import { decodeMirrored, encodeMirrored } from "../wire/standby/mirrored-changes.ts";
 import {
   type FeedBatch,
   type FeedReader,

@@ -7,13 +7,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultHistory, defaultLimits } from "../../src/config/defaults.ts";
 import { realEnv } from "../../src/env/real-env.ts";
-import { compactCommand, encodeCommand, featureLevelCommand } from "../../src/kv/command.ts";
-import { nobody } from "../../src/kv/command-head.ts";
 import { stateRetention } from "../../src/kv/history/state-retention.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
 import { Store } from "../../src/leveldb/store.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
+import { compactCommand, encodeCommand, featureLevelCommand } from "../../src/wire/command.ts";
+import { nobody } from "../../src/wire/command-head.ts";
 
 const puts = Number(process.env["PUTS"] ?? 100_000);
 const rounds = 9;

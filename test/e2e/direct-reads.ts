@@ -4,13 +4,13 @@ import {
   type KVClientOptions,
   makeKVClient,
 } from "../../src/client/kv-client.ts";
-import { statusNumber } from "../../src/kv/result-status.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteReader } from "../../src/lib/codec.ts";
 import type { ClientEnd } from "../../src/rpc/client-end.ts";
 import { method } from "../../src/rpc/method.ts";
 import { decodeAnswerHead } from "../../src/rpc/reply.ts";
 import { encodeRequestHead } from "../../src/rpc/request.ts";
+import { statusNumber } from "../../src/wire/result-status.ts";
 
 /** Reads from exactly one node. Each read is sent once, and is never sent to another node. */
 export class DirectReads {

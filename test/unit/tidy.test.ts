@@ -18,7 +18,7 @@ const rows = [
   ["client", "replica"],
   ["api"],
   ["kv", "leveldb/embedded"],
-  ["rpc", "leveldb", "raftlog"],
+  ["rpc", "leveldb", "raftlog", "wire"],
   ["raft", "env", "config"],
   ["address"],
   ["lib"],
@@ -34,28 +34,29 @@ const allowedImports = {
   rpc: "lib address env",
   leveldb: "lib env",
   raftlog: "lib raft env",
-  kv: "lib leveldb",
+  wire: "lib",
+  kv: "lib leveldb wire",
   "leveldb/embedded": "lib env leveldb",
-  api: "lib address rpc kv",
-  client: "lib address env config rpc kv api",
-  replica: "lib address raft env config rpc leveldb raftlog kv api",
-  backup: "lib env config leveldb kv api replica",
+  api: "lib address rpc wire",
+  client: "lib address env config rpc wire api",
+  replica: "lib address raft env config rpc leveldb raftlog wire kv api",
+  backup: "lib env config leveldb wire kv api replica",
   "client/level": "lib env client",
-  standby: "lib address raft env config rpc kv api client replica",
-  "etcd-format": "lib env rpc kv api backup",
-  service: "lib address raft env config rpc kv api replica standby",
-  "standby/etcd": "lib address env config kv api backup standby etcd-format",
-  offline: "lib address raft env config leveldb raftlog kv replica backup etcd-format",
+  standby: "lib address raft env config rpc wire kv api client replica",
+  "etcd-format": "lib env rpc wire kv api backup",
+  service: "lib address raft env config rpc wire kv api replica standby",
+  "standby/etcd": "lib address env config wire kv api backup standby etcd-format",
+  offline: "lib address raft env config leveldb raftlog wire kv replica backup etcd-format",
   "protocols/http1": "lib address env rpc client",
   "protocols/http2": "lib",
-  "protocols/json": "lib env config kv client",
-  "protocols/native": "lib raft env rpc kv api replica service",
-  "protocols/http": "lib address env config kv api client backup service protocols/http1 protocols/json",
+  "protocols/json": "lib env config wire client",
+  "protocols/native": "lib raft env rpc wire kv api replica service",
+  "protocols/http": "lib address env config wire api client backup service protocols/http1 protocols/json",
   "protocols/etcd":
-    "lib address env config rpc kv api client replica backup standby etcd-format service standby/etcd protocols/http1 protocols/http2",
+    "lib address env config rpc wire kv api client replica backup standby etcd-format service standby/etcd protocols/http1 protocols/http2",
   server:
-    "lib address raft env config rpc leveldb kv leveldb/embedded api client replica backup standby etcd-format service standby/etcd offline protocols/native protocols/http protocols/etcd",
-  cli: "lib address env config rpc kv api client replica backup etcd-format offline protocols/json protocols/etcd server",
+    "lib address raft env config rpc leveldb wire kv leveldb/embedded api client replica backup standby etcd-format service standby/etcd offline protocols/native protocols/http protocols/etcd",
+  cli: "lib address env config rpc wire kv api client replica backup etcd-format offline protocols/json protocols/etcd server",
 };
 const layers = Object.fromEntries(
   Object.entries(allowedImports).map(([name, list]) => [name, list.split(" ").filter(Boolean)]),
@@ -70,7 +71,7 @@ const typesOnly: Record<string, readonly string[]> = {
 };
 
 /** The modules that a simulator runs unchanged: the same calls give the same answers. */
-const pure = ["lib", "raft", "kv", "leveldb", "address", "protocols/http2"];
+const pure = ["lib", "raft", "wire", "kv", "leveldb", "address", "protocols/http2"];
 const impure =
   /\b(Date\.now|new Date\b|Math\.random|performance\.|setTimeout|setInterval|setImmediate|queueMicrotask|crypto\.|process\.|async |await |Promise\b|Bun\.)|from "(node|bun):/;
 /** The one exception: the checksum is Bun's native one. */
@@ -202,6 +203,21 @@ rule(
       ),
   ...linesIn("raft", 'import type { A } from "../env/a.ts";', 'await import("../env/a.ts");'),
   ...linesIn("raftlog", 'import { a } from "../raft/a.ts";'),
+  ...linesIn("client", 'import type { A } from "../kv/a.ts";', 'import { a } from "../leveldb/a.ts";'),
+);
+
+/** The commands that run a server, read its directory or a backup, or use its rules. All others are plain clients. */
+const serverCommands =
+  /^src\/cli\/((dev|etcd|member|server|snapshot)\/.*|doctor|key-holder|auth\/reset|history\/backup-keys|role\/grant-warnings)\.ts$/;
+const serverSide = ["kv", "replica", "backup", "etcd-format", "offline", "protocols/etcd", "server"];
+
+rule(
+  "only the commands that need the server's side import it",
+  (tree) =>
+    filesOf(tree)
+      .filter((file) => moduleOf(file) === "cli" && !serverCommands.test(file))
+      .filter((file) => importsOf(tree, file).some(({ target }) => serverSide.includes(moduleOf(target)))),
+  ...linesIn("cli", 'import { a } from "../replica/a.ts";'),
 );
 
 rule(

@@ -3,7 +3,7 @@ import type {
   LoadRates,
   RequestSender,
   SlowFacts,
-} from "../../src/kv/reports/activity-report.ts";
+} from "../../src/wire/reports/activity-report.ts";
 import { useRights } from "../access/use-rights.ts";
 import { read } from "../api.ts";
 import { keyIn } from "../byte-text.ts";

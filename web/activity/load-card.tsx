@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { LoadRates } from "../../src/kv/reports/activity-report.ts";
+import type { LoadRates } from "../../src/wire/reports/activity-report.ts";
 import { Button } from "../parts/controls.tsx";
 import { Card, Table } from "../parts/layout.tsx";
 import { rounded, size } from "../quantities.ts";

@@ -1,5 +1,7 @@
 /** The calls that ask one server about itself or its copy of the data, and the finalization of an upgrade. */
-import { minSupportedLevel, purgeLevel } from "../../kv/feature-level.ts";
+
+import { method } from "../../rpc/method.ts";
+import { minSupportedLevel, purgeLevel } from "../../wire/feature-level.ts";
 import {
   type NamedSize,
   spaceOf,
@@ -7,8 +9,7 @@ import {
   type UsagePlace,
   type UsageRequest,
   usageDepthMax,
-} from "../../kv/reports/usage-page.ts";
-import { method } from "../../rpc/method.ts";
+} from "../../wire/reports/usage-page.ts";
 import { declareCall } from "../call.ts";
 import { type Codec, codec } from "../codec.ts";
 

@@ -3,7 +3,7 @@
  *
  *     answer  := cluster id, level varint, 0, text                  the history contradicts `start`, or has a gap
  *              | cluster id, level varint, 1, batch, wallMs varint
- *     batch   := mark varint, flags u8, heldMs varint, [position], [moment], changes bytes (kv/standby/mirrored-changes.ts)
+ *     batch   := mark varint, flags u8, heldMs varint, [position], [moment], changes bytes (mirrored-changes.ts)
  *     flags   := 1 it has a position | 2 it has a moment
  *
  * Request 0 opens the feed that the random `token` names. The source *reads* all changes up to its present state, and
@@ -11,14 +11,14 @@
  * request to the begin of a read, or 0. `wallMs` is the source's wall time at the answer.
  */
 
-import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { standbyLevel, supportedLevel } from "../../kv/feature-level.ts";
-import { decodePosition, encodePosition, type SourcePosition } from "../../kv/standby/progress.ts";
-import { type RoleRecord, roleTextBytesMax } from "../../kv/standby/role-record.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { OtherCluster } from "../../lib/standby-status.ts";
 import { method } from "../../rpc/method.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
+import { standbyLevel, supportedLevel } from "../../wire/feature-level.ts";
+import { type RoleRecord, roleTextBytesMax } from "../../wire/standby/role-record.ts";
+import { decodePosition, encodePosition, type SourcePosition } from "../../wire/standby/source-position.ts";
 import { declareCall } from "../call.ts";
 import { codec } from "../codec.ts";
 import { otherClusterCodec, roleRecordCodec } from "./standby.ts";

@@ -3,19 +3,20 @@
  * `compare` to the leader of a standby. Members ask each other `probe` and `start`. A cluster sends the others to any member
  * of the other one. Version 0.15.0 refuses `force` with NoKeyValue.
  */
-import { standbyLevel } from "../../kv/feature-level.ts";
-import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from "../../kv/key-record.ts";
+
+import { type Bytes, emptyBytes, fromHex, toHex } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import type { ComparedRange, ForcePurpose, OtherCluster, PromotionPlan } from "../../lib/standby-status.ts";
+import { method } from "../../rpc/method.ts";
+import { standbyLevel } from "../../wire/feature-level.ts";
+import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from "../../wire/key-record.ts";
 import {
   decodeOtherCluster,
   decodeRoleRecord,
   encodeOtherCluster,
   encodeRoleRecord,
   type RoleRecord,
-} from "../../kv/standby/role-record.ts";
-import { type Bytes, emptyBytes, fromHex, toHex } from "../../lib/bytes.ts";
-import { DecodeError } from "../../lib/codec.ts";
-import type { ComparedRange, ForcePurpose, OtherCluster, PromotionPlan } from "../../lib/standby-status.ts";
-import { method } from "../../rpc/method.ts";
+} from "../../wire/standby/role-record.ts";
 import { declareCall } from "../call.ts";
 import { type Codec, codec } from "../codec.ts";
 

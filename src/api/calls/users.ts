@@ -1,8 +1,8 @@
 /** The calls about logins and users. Any node answers them. */
 
-import { passwordsLevel } from "../../kv/feature-level.ts";
-import { type Access, decodeHash, nameBytesMax } from "../../kv/users/user-change.ts";
 import { method } from "../../rpc/method.ts";
+import { passwordsLevel } from "../../wire/feature-level.ts";
+import { type Access, decodeHash, nameBytesMax } from "../../wire/users/user-change.ts";
 import { declareCall } from "../call.ts";
 import { codec } from "../codec.ts";
 

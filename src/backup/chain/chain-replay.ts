@@ -1,8 +1,8 @@
 import type { BackupStorage } from "../../env/storage/storage.ts";
-import type { KeyPut } from "../../kv/history/state-change.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import type { StateMark } from "../../replica/history/change-source.ts";
+import type { KeyPut } from "../../wire/history/state-change.ts";
 import type { Backup } from "../backup.ts";
 import type { Moment } from "../backup-name.ts";
 import type { BackupReader, CheckedBackup } from "../backup-reader.ts";

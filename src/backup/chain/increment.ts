@@ -3,15 +3,15 @@ import { noteGarbage } from "../../env/collector.ts";
 import { Sha256 } from "../../env/crypto/sha-256.ts";
 import { type FileParts, PartReader } from "../../env/storage/file-parts.ts";
 import { compress, decompressWithin } from "../../env/tables/zstd.ts";
-import { checkTime } from "../../kv/command-head.ts";
-import { checkFeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
-import { decodeStateChange } from "../../kv/history/change-codec.ts";
-import type { StateChange } from "../../kv/history/state-change.ts";
 import { type Bytes, equalBytes, fromHex, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StateMark } from "../../replica/history/change-source.ts";
+import { checkTime } from "../../wire/command-head.ts";
+import { checkFeatureLevel, supportedLevel } from "../../wire/feature-level.ts";
+import { decodeStateChange } from "../../wire/history/change-codec.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
 import { decodeWriter, encodeWriter, type Writer } from "../writer.ts";
 
 export interface IncrementHead extends StateMark {

@@ -1,8 +1,8 @@
 /** Tells how the chains and branches of one incarnation are related, by their writers and their changes. */
 import type { BackupStorage } from "../../env/storage/storage.ts";
-import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
+import { encodeStateChange } from "../../wire/history/change-codec.ts";
 import { clusterKeyOf, type Moment } from "../backup-name.ts";
 import { FileHeads, unreadHeadOf } from "../file-heads.ts";
 import { hasCommitted } from "../writer.ts";

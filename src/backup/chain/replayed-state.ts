@@ -1,8 +1,6 @@
 import { noteGarbage } from "../../env/collector.ts";
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import { exactExpiryRow } from "../../kv/expiry/expiry-index.ts";
-import { decodeStateChange, encodeStateChange } from "../../kv/history/change-codec.ts";
-import type { KeyPut, PlainRow, StateChange } from "../../kv/history/state-change.ts";
 import { attachedPrefix, leasePrefix, metaKey, userKey, usersPrefix } from "../../kv/keys.ts";
 import {
   attachedKeyIn,
@@ -17,6 +15,8 @@ import {
 import { encodeMeta, readMeta } from "../../kv/meta.ts";
 import { type Bytes, compareBytes, emptyBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
+import { decodeStateChange, encodeStateChange } from "../../wire/history/change-codec.ts";
+import type { KeyPut, PlainRow, StateChange } from "../../wire/history/state-change.ts";
 import type { Backup } from "../backup.ts";
 import type { BackupReader } from "../backup-reader.ts";
 import type { LastEvent } from "../last-events.ts";

@@ -1,11 +1,11 @@
 import type { Clock } from "../../env/clock.ts";
 import { shareMs, TimeShare } from "../../env/scheduler.ts";
 import { sleep } from "../../env/tasks/waits.ts";
-import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
 import type { ChangeSteps } from "../../kv/history/history-view.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { ChangeSource, StateMark } from "../../replica/history/change-source.ts";
+import { encodeStateChange } from "../../wire/history/change-codec.ts";
 import type { BackupMemberCalls } from "./backup-member-calls.ts";
 import type { ChainTip, IncrementEnd } from "./chain-writer.ts";
 

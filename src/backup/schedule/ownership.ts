@@ -1,8 +1,8 @@
 /** Distinguishes the backups of this cluster from the backups of a cluster that runs on a copy of its disks. */
 
-import { backupRecordLevel } from "../../kv/feature-level.ts";
 import { withoutControls } from "../../lib/text.ts";
 import type { ChangeSource } from "../../replica/history/change-source.ts";
+import { backupRecordLevel } from "../../wire/feature-level.ts";
 import { type ClusterName, clusterKeyOf } from "../backup-name.ts";
 import type { FileHead, UnreadHead } from "../file-heads.ts";
 import { hasCommitted } from "../writer.ts";

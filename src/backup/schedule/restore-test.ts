@@ -5,9 +5,9 @@ import { roomCheckOf } from "../../env/spool.ts";
 import { chooseSpool, clearSpool } from "../../env/spool-directory.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
 import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { explanationOf, KvraftError, messageOf } from "../../lib/error.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
 import {
   type BackupName,
   clusterKeyOf,

@@ -1,6 +1,6 @@
 import { KVError } from "../../client/kv-error.ts";
 import type { User } from "../../client/users/user-list.ts";
-import { adminRole } from "../../kv/users/user-change.ts";
+import { adminRole } from "../../wire/users/user-change.ts";
 import type { Command } from "../context.ts";
 import { jsonLine } from "../output/output.ts";
 import { changingCommand, showingCommand } from "./admin-command.ts";

@@ -1,9 +1,9 @@
 import { passwordBytesMax } from "../../api/calls/users.ts";
 import type { LoginOptions, Secret } from "../../client/client-options.ts";
 import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
-import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { nameBytesMax } from "../../wire/users/user-change.ts";
 import type { Context, Settings } from "../context.ts";
 import { givenUser, hasOwnLogin } from "../endpoints.ts";
 

@@ -1,8 +1,8 @@
 /** Reads the keys of a backup, for `rollback --backup` and `export --backup`. */
 import type { Backup } from "../../backup/backup.ts";
 import type { BackupRow } from "../../env/tables/sqlite-backup.ts";
-import type { KeyRange } from "../../kv/key-range.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { endOf } from "../interruption.ts";

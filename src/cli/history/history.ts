@@ -1,9 +1,9 @@
 import type { RevisionChanges } from "../../client/kv-client.ts";
 import { hasCode } from "../../client/kv-error.ts";
 import { presentRevisionOf } from "../../client/reads/present-revision.ts";
-import { eventKinds } from "../../kv/history/event-row.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { jsonField, originJson, versionJson } from "../../protocols/json/records.ts";
+import { eventKinds } from "../../wire/history/event.ts";
 import { defineCommand } from "../args.ts";
 import type { Call, Client, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

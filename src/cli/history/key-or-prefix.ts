@@ -1,5 +1,5 @@
-import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../../wire/key-range.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command } from "../context.ts";
 import { decodeArgument } from "../output/output.ts";

@@ -7,10 +7,10 @@ import {
   rollbackSteps,
   stepsBetween,
 } from "../../client/writes/rollback.ts";
-import type { KeyRange } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { rollbackJson } from "../../protocols/json/rollback.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { CallOf, Client, Context } from "../context.ts";
 import { allFlag, prefixFlag, prefixOrAll, rangeOptions } from "../kv/range-flags.ts";

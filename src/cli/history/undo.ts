@@ -1,8 +1,8 @@
 import { hasCode } from "../../client/kv-error.ts";
 import { applyUndo, planUndo, previewUndo, undoSteps } from "../../client/writes/undo.ts";
-import { rangeWithin } from "../../kv/key-range.ts";
 import { abridged } from "../../lib/text.ts";
 import { undoJson } from "../../protocols/json/rollback.ts";
+import { rangeWithin } from "../../wire/key-range.ts";
 import { defineCommand, usageError } from "../args.ts";
 import { allFlag, prefixFlag, prefixOrAll, rangeOptions, wholeNumber } from "../kv/range-flags.ts";
 import { withClient } from "../with-client.ts";

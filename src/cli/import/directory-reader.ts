@@ -2,10 +2,10 @@
 import { readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
-import { changedBytesMax } from "../../kv/state-limits.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { orUndefined } from "../../lib/or-undefined.ts";
+import { changedBytesMax } from "../../wire/state-limits.ts";
 import { type Exclusion, isBookkeeping, isLitter } from "./exclusion.ts";
 import type { ImportedPut } from "./reading.ts";
 

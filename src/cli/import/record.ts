@@ -1,12 +1,12 @@
 /** A record is one key with named fields: a JSON object, an item of a YAML list, or a row of a table. */
 import { isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { RequestSize } from "../../client/request-size.ts";
-import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { fromBase64 } from "../../lib/base64.ts";
 import { type Bytes, emptyBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { decodeField, type FieldForm, formOf, formsOf } from "../../protocols/json/byte-fields.ts";
+import { ttlMsMax, ttlMsMin } from "../../wire/state-limits.ts";
 import { durationWithUnit } from "../args.ts";
 import { jsonText } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";

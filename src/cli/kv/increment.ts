@@ -1,7 +1,7 @@
 import type { IncrementOptions } from "../../client/call-options.ts";
 import { KVError } from "../../client/kv-error.ts";
-import type { AddOperation } from "../../kv/transaction/add-operation.ts";
 import { type Bytes, emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import type { AddOperation } from "../../wire/transaction/add-operation.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import type { Call, Client, Flag, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

@@ -1,9 +1,9 @@
 import { rangeAfter } from "../../client/arguments/given-range.ts";
 import { PrefixScan } from "../../client/reads/prefix-scan.ts";
 import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
-import { type KeyRange, rangeOfPrefix, rangeWithin } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { prefixAtDepth } from "../../lib/key-separators.ts";
+import { type KeyRange, rangeOfPrefix, rangeWithin } from "../../wire/key-range.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { CallOf } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

@@ -1,5 +1,5 @@
-import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type KeyRange, rangeWithin } from "../../wire/key-range.ts";
 import { parsedFlag, type UsageError, usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { decodeArgument } from "../output/output.ts";

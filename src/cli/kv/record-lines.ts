@@ -1,9 +1,9 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
-import type { ChangeOrigin } from "../../kv/history/origin.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { recordJson } from "../../protocols/json/records.ts";
+import type { ChangeOrigin } from "../../wire/history/origin.ts";
 import type { Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";
 import { encodeText, jsonField, jsonText } from "../output/output.ts";

@@ -1,5 +1,5 @@
 import { formatDuration } from "../../config/units.ts";
-import type { ListedLease } from "../../kv/lease/lease-read.ts";
+import type { ListedLease } from "../../wire/lease/lease-read.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { formatRemaining } from "../kv/lifetime-flags.ts";

@@ -1,7 +1,7 @@
-import { transactionPartsMax } from "../../kv/state-limits.ts";
 import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { transactionPartsMax } from "../../wire/state-limits.ts";
 import type { Call } from "../context.ts";
 import { inputBytesMax } from "../input.ts";
 

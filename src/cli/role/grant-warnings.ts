@@ -2,11 +2,11 @@
 
 import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { RolePermission } from "../../client/kv-client.ts";
-import { isInRange, type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
 import { KeySet } from "../../kv/users/key-set.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import { shellWord } from "../../lib/text.ts";
+import { isInRange, type KeyRange, rangeOfKey } from "../../wire/key-range.ts";
 import { askForHint } from "../ask-for-hint.ts";
 import type { Client, Context, Settings } from "../context.ts";
 import { tellWarning } from "../output/messages.ts";

@@ -1,9 +1,9 @@
 /** Parses and formats permissions. `role show` prints them in the syntax of `role grant`, so that users can copy them. */
 
 import type { Role, RolePermission } from "../../client/kv-client.ts";
-import { accesses } from "../../kv/users/user-change.ts";
 import { type Bytes, compareBytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { roleJson } from "../../protocols/json/records.ts";
+import { accesses } from "../../wire/users/user-change.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Settings, Syntax } from "../context.ts";
 import { allFlag, bytesFlag, prefixFlag } from "../kv/range-flags.ts";

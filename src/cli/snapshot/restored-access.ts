@@ -1,5 +1,5 @@
-import type { UserRow } from "../../kv/users/user-rows.ts";
 import { withoutControls } from "../../lib/text.ts";
+import type { UserRow } from "../../wire/users/user-rows.ts";
 import type { Context } from "../context.ts";
 
 const namesMax = 100;

@@ -1,7 +1,7 @@
 import type { Space, Usage } from "../../client/kv-client.ts";
-import { spaceOf, usageDepthMax } from "../../kv/reports/usage-page.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { usageJson } from "../../protocols/json/reports.ts";
+import { spaceOf, usageDepthMax } from "../../wire/reports/usage-page.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { Encoding } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

@@ -1,7 +1,7 @@
 import type { Activity, LoadRates, NodeStatus } from "../../client/kv-client.ts";
-import { senderText } from "../../kv/reports/activity-report.ts";
 import { roundedSize, startOfBytes } from "../../lib/text.ts";
 import { printableQuote } from "../../rpc/printable.ts";
+import { senderText } from "../../wire/reports/activity-report.ts";
 import type { Encoding } from "../context.ts";
 import { figureLines, nameCell } from "./figure-table.ts";
 

@@ -1,6 +1,6 @@
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
-import type { OperationResult, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import { deletedBy } from "../../protocols/json/transaction-result.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import type { OperationResult, TransactionResult } from "../../wire/transaction/transaction-result.ts";
 import type { Context, Settings } from "../context.ts";
 import { printRecord, writeKey } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";

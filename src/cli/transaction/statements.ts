@@ -1,12 +1,12 @@
 import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
 import { ambiguityOf } from "../../client/writes/ambiguous-conditions.ts";
 import { operations } from "../../client/writes/operations.ts";
-import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
-import { noLease } from "../../kv/lease/lease-rows.ts";
-import { type Relation, relationBySign, type TxnComparison } from "../../kv/transaction/comparison.ts";
-import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { type KeyRange, rangeWithin } from "../../wire/key-range.ts";
+import { noLease } from "../../wire/lease/lease-id.ts";
+import { type Relation, relationBySign, type TxnComparison } from "../../wire/transaction/comparison.ts";
+import type { TxnOperation } from "../../wire/transaction/transaction.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { deleteCommand } from "../kv/delete.ts";

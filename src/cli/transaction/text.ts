@@ -13,12 +13,12 @@
  * lines that begin with # are skipped.
  */
 
-import { transactionDepthMax } from "../../kv/state-limits.ts";
-import type { TxnComparison } from "../../kv/transaction/comparison.ts";
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { LineError, TransactionSource, tooDeep } from "../../protocols/json/transaction-source.ts";
+import { transactionDepthMax } from "../../wire/state-limits.ts";
+import type { TxnComparison } from "../../wire/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 import { parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
 import type { Call, Settings } from "../context.ts";

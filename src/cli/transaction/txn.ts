@@ -1,8 +1,8 @@
 import { NewTransaction } from "../../client/writes/transaction-builder.ts";
-import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { resultJson } from "../../protocols/json/transaction-result.ts";
 import { endOfBlanks, eraseComments } from "../../protocols/json/value-bytes.ts";
+import { isReadOnly, type Transaction } from "../../wire/transaction/transaction.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

@@ -1,9 +1,9 @@
 import type { Watch, WatchEvent, WatchOptions } from "../../client/kv-client.ts";
 import { onCause } from "../../client/watch/delay-warning.ts";
 import { BunClock } from "../../env/bun-clock.ts";
-import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { eventJson } from "../../protocols/json/records.ts";
+import { eventKinds } from "../../wire/history/event.ts";
 import { defineCommand, durationWithUnit, parsedFlag, usageError } from "../args.ts";
 import { failWithReadableKeys } from "../auth/readable-keys.ts";
 import type { CallOf, Context, Settings } from "../context.ts";

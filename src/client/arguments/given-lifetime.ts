@@ -1,5 +1,5 @@
-import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
-import type { PutOperation } from "../../kv/transaction/transaction.ts";
+import { ttlMsMax, ttlMsMin } from "../../wire/state-limits.ts";
+import type { PutOperation } from "../../wire/transaction/transaction.ts";
 import { shown } from "./given-options.ts";
 
 /** A lease, or its id: 16 hexadecimal digits. */

@@ -1,5 +1,5 @@
-import type { AddOperation } from "../../kv/transaction/add-operation.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import type { AddOperation } from "../../wire/transaction/add-operation.ts";
 import { shown } from "./given-options.ts";
 
 /**

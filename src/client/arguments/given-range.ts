@@ -1,5 +1,5 @@
-import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes, successorOf } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfPrefix } from "../../wire/key-range.ts";
 import { bytesOf, type GivenBytes, isArrayBuffer, keepBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
 import { checkOptions, optionsOf } from "./unknown-options.ts";

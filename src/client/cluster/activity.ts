@@ -3,6 +3,8 @@ import { adminCalls } from "../../api/admin-calls.ts";
 import { askOnce } from "../../api/call.ts";
 import { isDenial } from "../../api/call-reply.ts";
 import type { NodeStatus } from "../../api/status.ts";
+import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import {
   type ClusterLoad,
   type CountedMember,
@@ -12,9 +14,7 @@ import {
   loadSteps,
   type RequestSender,
   type SlowFacts,
-} from "../../kv/reports/activity-report.ts";
-import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
-import { orUndefined } from "../../lib/or-undefined.ts";
+} from "../../wire/reports/activity-report.ts";
 import type { ClientCore } from "../client-core.ts";
 import { KVError } from "../kv-error.ts";
 

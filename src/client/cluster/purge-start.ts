@@ -2,8 +2,8 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import { clusterRoleOf } from "../../api/cluster-role.ts";
 import { nodeStatusOf, type StandbyStatus } from "../../api/status.ts";
-import { rangeReadBytes } from "../../kv/range-read.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
+import { rangeReadBytes } from "../../wire/range-read.ts";
 import { abandonable, type TimedOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { hasCode, unchanged } from "../kv-error.ts";

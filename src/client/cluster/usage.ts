@@ -1,4 +1,5 @@
 import { adminCalls } from "../../api/admin-calls.ts";
+import { compareBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import {
   addSize,
   largestKeysMax,
@@ -8,8 +9,7 @@ import {
   type UsagePage,
   type UsagePlace,
   usageDepthMax,
-} from "../../kv/reports/usage-page.ts";
-import { compareBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
+} from "../../wire/reports/usage-page.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";

@@ -1,7 +1,7 @@
-import { leaseIdAt } from "../../kv/lease/lease-id.ts";
-import { decodeLeasePage, type ListedLease, leaseKeysRead, leasesRead } from "../../kv/lease/lease-read.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
+import { leaseIdAt } from "../../wire/lease/lease-id.ts";
+import { decodeLeasePage, type ListedLease, leaseKeysRead, leasesRead } from "../../wire/lease/lease-read.ts";
 import { checkTtl, type GivenLease, leaseIdOf } from "../arguments/given-lifetime.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { CallOptions } from "../call-options.ts";

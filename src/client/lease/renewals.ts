@@ -1,8 +1,8 @@
 import type { Timer } from "../../env/clock.ts";
-import { renewCommand } from "../../kv/command.ts";
-import { undecidedTtlMs } from "../../kv/commands/renew.ts";
-import { renewalsMax } from "../../kv/state-limits.ts";
 import { method } from "../../rpc/method.ts";
+import { renewCommand } from "../../wire/command.ts";
+import { undecidedTtlMs } from "../../wire/commands/renew.ts";
+import { renewalsMax } from "../../wire/state-limits.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";

@@ -1,7 +1,7 @@
-import { rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { rangeOfPrefix } from "../../wire/key-range.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";

@@ -6,13 +6,14 @@
  * The queue is ordered by creation revision, and the oldest key holds the lock. After a client has released the lock, it may
  * use the same key again with a new lease (spare-keys.ts). The key then still contains the id of the old lease.
  */
-import { rangeOfPrefix } from "../../kv/key-range.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
-import { queryOf } from "../../kv/query.ts";
-import { decodeTransactionResult } from "../../kv/transaction/transaction-result.ts";
+
 import { type Bytes, concatBytes, copyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { rangeOfPrefix } from "../../wire/key-range.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
+import { queryOf } from "../../wire/query.ts";
+import { decodeTransactionResult } from "../../wire/transaction/transaction-result.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { isLeaseId } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";

@@ -1,8 +1,8 @@
-import { ttlMsMin } from "../../kv/state-limits.ts";
-import type { Transaction } from "../../kv/transaction/transaction.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { ttlMsMin } from "../../wire/state-limits.ts";
+import type { Transaction } from "../../wire/transaction/transaction.ts";
 import { shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import type { HeldLock } from "../call-options.ts";

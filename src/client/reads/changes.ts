@@ -1,7 +1,7 @@
-import { type ChangePiece, decodePiece } from "../../kv/history/change-piece.ts";
-import { type EventKind, eventKinds } from "../../kv/history/event-row.ts";
-import type { ChangeOrigin } from "../../kv/history/origin.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
+import { type ChangePiece, decodePiece } from "../../wire/history/change-piece.ts";
+import { type EventKind, eventKinds } from "../../wire/history/event.ts";
+import type { ChangeOrigin } from "../../wire/history/origin.ts";
 import { checkLimit, checkRevision, checkWhole } from "../arguments/given-numbers.ts";
 import { rangeOf } from "../arguments/given-range.ts";
 import { type RangeOptions, type RangeReads, rangeRead } from "./range-reads.ts";

@@ -1,5 +1,5 @@
-import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, successorOf } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfPrefix } from "../../wire/key-range.ts";
 import { rangeOf } from "../arguments/given-range.ts";
 import type { KeyClient } from "../key-client.ts";
 import type { ScanOptions } from "./range-reads.ts";

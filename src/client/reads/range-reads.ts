@@ -1,7 +1,7 @@
-import { type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { type RangeRead, rangeReadBytes } from "../../wire/range-read.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { checkLimit, checkRevision } from "../arguments/given-numbers.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToScan } from "../arguments/given-range.ts";

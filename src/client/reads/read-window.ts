@@ -32,7 +32,7 @@ export interface KeyReadRequest<T> extends AskedRead<T> {
 
 /** A read of a page of keys. */
 export interface PageReadRequest<T> extends AskedRead<T> {
-  /** An encoded `RangeRead` (kv/range-read.ts), which tells the server which keys to return. */
+  /** An encoded `RangeRead` (wire/range-read.ts), which tells the server which keys to return. */
   readonly page: Bytes;
 }
 

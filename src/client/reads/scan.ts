@@ -1,7 +1,7 @@
-import type { KeyRange } from "../../kv/key-range.ts";
-import { decodeRangeRead, type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader } from "../../lib/codec.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
+import { decodeRangeRead, type RangeRead, rangeReadBytes } from "../../wire/range-read.ts";
 import { rangeAfter } from "../arguments/given-range.ts";
 import type { RowPage } from "./scanned-record.ts";
 

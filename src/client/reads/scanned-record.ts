@@ -1,8 +1,8 @@
-import { type ChangeOrigin, decodeOrigin } from "../../kv/history/origin.ts";
-import { decodeLifetime, endless, withLifetime } from "../../kv/key-record.ts";
-import { deletedRow, pageEnd, type RangeRead, recordRow } from "../../kv/range-read.ts";
 import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import { type ChangeOrigin, decodeOrigin } from "../../wire/history/origin.ts";
+import { decodeLifetime, endless, withLifetime } from "../../wire/key-record.ts";
+import { deletedRow, pageEnd, type RangeRead, recordRow } from "../../wire/range-read.ts";
 import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
 import type { KeyRecord } from "../remaining-time.ts";
 import { withRemainingTime } from "../remaining-time.ts";
@@ -195,7 +195,7 @@ export interface RowPage<Row> {
   readonly rows: readonly Row[];
   /** The number of keys on this page. In the answer to `count`, there are no rows, only this number. */
   readonly count: number;
-  /** The request for the next page (kv/range-read.ts); undefined when this is the last page. */
+  /** The request for the next page (wire/range-read.ts); undefined when this is the last page. */
   readonly next: Bytes | undefined;
   /** Only for a stale read. See `Scan.ageMs`. */
   readonly ageMs?: number | undefined;

@@ -1,8 +1,8 @@
 import { Scope } from "../../env/tasks/scope.ts";
-import type { TxnComparison } from "../../kv/transaction/comparison.ts";
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import { type Bytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
+import type { TxnComparison } from "../../wire/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 import { shown } from "../arguments/given-options.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";

@@ -1,6 +1,6 @@
 import { type Scope, Task } from "../../env/tasks/scope.ts";
 import { warn } from "../../env/warn.ts";
-import { renewalsMax } from "../../kv/state-limits.ts";
+import { renewalsMax } from "../../wire/state-limits.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { checkTtl } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";

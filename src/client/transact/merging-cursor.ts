@@ -1,5 +1,5 @@
-import { isInRange, type KeyRange } from "../../kv/key-range.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import { isInRange, type KeyRange } from "../../wire/key-range.ts";
 import { rangeRead } from "../reads/range-reads.ts";
 import { type RowPage, ScannedRecord } from "../reads/scanned-record.ts";
 import type { Coverage, ReadSet } from "./read-set.ts";

@@ -1,7 +1,7 @@
-import { isInRange, type KeyRange } from "../../kv/key-range.ts";
-import { visitedKeysMax } from "../../kv/state-limits.ts";
-import type { TxnComparison } from "../../kv/transaction/comparison.ts";
 import { type Bytes, compareBytes, keyAsMapKey, successorOf } from "../../lib/bytes.ts";
+import { isInRange, type KeyRange } from "../../wire/key-range.ts";
+import { visitedKeysMax } from "../../wire/state-limits.ts";
+import type { TxnComparison } from "../../wire/transaction/comparison.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 
 /** How far one loop over a range has come. */

@@ -1,5 +1,5 @@
-import { type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
+import { type RangeRead, rangeReadBytes } from "../../wire/range-read.ts";
 import type { ClientCore } from "../client-core.ts";
 import { hasCode } from "../kv-error.ts";
 import { inRequests, rangeRead } from "../reads/range-reads.ts";

@@ -1,5 +1,5 @@
-import { readBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
 import { type Bytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
+import { readBytesMax, visitedKeysMax } from "../../wire/state-limits.ts";
 import { lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
 import type { StandardSchema } from "../collection/schema.ts";
 import { roundedNumbersIn } from "../json-digits.ts";

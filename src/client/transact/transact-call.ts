@@ -1,10 +1,10 @@
 import type { Timer } from "../../env/clock.ts";
 import { backoffMs } from "../../env/tasks/backoff.ts";
-import { changedBytesMax, readBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
-import type { TxnComparison } from "../../kv/transaction/comparison.ts";
 import { emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { changedBytesMax, readBytesMax, visitedKeysMax } from "../../wire/state-limits.ts";
+import type { TxnComparison } from "../../wire/transaction/comparison.ts";
 import { shown } from "../arguments/given-options.ts";
 import { abandonable, type TimedOptions, timeoutOf, type WriteOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";

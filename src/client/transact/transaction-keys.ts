@@ -1,5 +1,5 @@
-import type { KeyRange } from "../../kv/key-range.ts";
 import { type Bytes, concatBytes, copyBytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { checkLimit } from "../arguments/given-numbers.ts";

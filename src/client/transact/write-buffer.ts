@@ -1,6 +1,6 @@
-import { isInRange, type KeyRange } from "../../kv/key-range.ts";
-import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import { type Bytes, compareBytes, keyAsMapKey } from "../../lib/bytes.ts";
+import { isInRange, type KeyRange } from "../../wire/key-range.ts";
+import type { TxnOperation } from "../../wire/transaction/transaction.ts";
 import type { PutLifetime } from "../arguments/given-lifetime.ts";
 import { deleteOf, putOf } from "../writes/compound-writes.ts";
 

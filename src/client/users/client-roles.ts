@@ -1,5 +1,5 @@
-import { type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
-import { type Access, accesses } from "../../kv/users/user-change.ts";
+import { type KeyRange, rangeOfKey } from "../../wire/key-range.ts";
+import { type Access, accesses } from "../../wire/users/user-change.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-range.ts";

@@ -2,7 +2,6 @@ import { adminCalls } from "../../api/admin-calls.ts";
 import { replyOf } from "../../api/call-reply.ts";
 import { grantCodec } from "../../api/calls/users.ts";
 import type { Clock } from "../../env/clock.ts";
-import { statusNumber } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { CallGate } from "../../rpc/call-gate.ts";
@@ -11,6 +10,7 @@ import type { HelloReply } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
+import { statusNumber } from "../../wire/result-status.ts";
 import { passwordAttemptMs } from "../client-limits.ts";
 import type { Credentials } from "./credentials.ts";
 

@@ -1,11 +1,11 @@
 import type { Credential, Grant } from "../../api/calls/users.ts";
 import type { Clock } from "../../env/clock.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
-import { statusNumber } from "../../kv/result-status.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import { encodeRefusal } from "../../rpc/reply.ts";
+import { statusNumber } from "../../wire/result-status.ts";
 import { passwordAttemptMs } from "../client-limits.ts";
 import type { LoginOptions } from "../client-options.ts";
 import { type CredentialSource, credentialOf } from "./given-users.ts";

@@ -1,8 +1,8 @@
 /** Validates user names, role names, passwords and tokens. The error messages never contain a password or token. */
 
 import { type Credential, passwordBytesMax, tokenBytesMax } from "../../api/calls/users.ts";
-import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
+import { nameBytesMax } from "../../wire/users/user-change.ts";
 import type { LoginOptions, Secret } from "../client-options.ts";
 
 export function checkName(what: "user" | "role", name: unknown): string {

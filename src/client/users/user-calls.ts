@@ -1,7 +1,7 @@
 /** The requests behind `client.users`, `client.roles` and `client.auth`. */
 
 import { adminCalls } from "../../api/admin-calls.ts";
-import type { UserChange } from "../../kv/users/user-change.ts";
+import type { UserChange } from "../../wire/users/user-change.ts";
 import { checkOptions, optionsOf, refusalOf } from "../arguments/unknown-options.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";

@@ -1,8 +1,8 @@
 import type { UsersView } from "../../api/calls/users.ts";
-import { rangeOfPrefix } from "../../kv/key-range.ts";
-import { type Access, accesses } from "../../kv/users/user-change.ts";
 import { type Bytes, compareBytes, fromHex } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { rangeOfPrefix } from "../../wire/key-range.ts";
+import { type Access, accesses } from "../../wire/users/user-change.ts";
 
 export interface User {
   readonly name: string;

@@ -1,8 +1,8 @@
 import { type Address, formatAddress } from "../../address/address.ts";
 import type { Failure } from "../../api/call-reply.ts";
 import type { Timer } from "../../env/clock.ts";
-import { clientWatchesMax, tooManyWatchesText, type WatchOrder } from "../../kv/history/watch-messages.ts";
 import { method } from "../../rpc/method.ts";
+import { clientWatchesMax, tooManyWatchesText, type WatchOrder } from "../../wire/history/watch-messages.ts";
 import { checkRevision } from "../arguments/given-numbers.ts";
 import { timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";

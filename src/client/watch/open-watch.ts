@@ -1,5 +1,5 @@
 import { newPromise } from "../../env/new-promise.ts";
-import type { Selection, WatchOrder } from "../../kv/history/watch-messages.ts";
+import type { Selection, WatchOrder } from "../../wire/history/watch-messages.ts";
 import { KVError } from "../kv-error.ts";
 import type { CauseOption } from "./delay-warning.ts";
 import { isTimedOut } from "./timeout-signal.ts";

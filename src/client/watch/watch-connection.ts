@@ -1,12 +1,12 @@
 import { type Address, formatAddress } from "../../address/address.ts";
 import { type Failure, isDenial, replyOf } from "../../api/call-reply.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
-import { encodeOrder, noticeType, ordersMax, type WatchOrder } from "../../kv/history/watch-messages.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { method } from "../../rpc/method.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
+import { encodeOrder, noticeType, ordersMax, type WatchOrder } from "../../wire/history/watch-messages.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 

@@ -1,9 +1,9 @@
-import type { EventKind } from "../../kv/history/event-row.ts";
-import type { ChangeOrigin } from "../../kv/history/origin.ts";
-import { decodeEventPage } from "../../kv/history/watch-messages.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
+import type { EventKind } from "../../wire/history/event.ts";
+import type { ChangeOrigin } from "../../wire/history/origin.ts";
+import { decodeEventPage } from "../../wire/history/watch-messages.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
 import { inspect, readable, ScannedRecord, withOrigin } from "../reads/scanned-record.ts";
 import { keptValue } from "../writes/kept-value.ts";
 

@@ -1,7 +1,7 @@
-import { type EventKind, eventKinds } from "../../kv/history/event-row.ts";
-import type { Selection } from "../../kv/history/watch-messages.ts";
-import type { KeyRange } from "../../kv/key-range.ts";
 import { compareBytes, concatBytes } from "../../lib/bytes.ts";
+import { type EventKind, eventKinds } from "../../wire/history/event.ts";
+import type { Selection } from "../../wire/history/watch-messages.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";

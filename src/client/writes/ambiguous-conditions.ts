@@ -1,7 +1,7 @@
 /** Two conditions have etcd's meaning, which is rarely what their author expects. Only etcd's API accepts them. */
 
-import type { TxnComparison } from "../../kv/transaction/comparison.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import type { TxnComparison } from "../../wire/transaction/comparison.ts";
 
 /** A number with leading zeros is padded to a fixed width, so that its bytes sort as its value does. */
 const unpaddedNumber = /^-?(0|[1-9]\d*)(\.\d+)?$/;

@@ -1,16 +1,16 @@
-import { encodeCommand } from "../../kv/command.ts";
-import type { IdempotencyStamp, SessionStamp } from "../../kv/command-head.ts";
-import { transactionDepthMax, transactionPartsMax } from "../../kv/state-limits.ts";
-import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
-import type { UserChange } from "../../kv/users/user-change.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type Method, method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { encodeCommand } from "../../wire/command.ts";
+import type { IdempotencyStamp, SessionStamp } from "../../wire/command-head.ts";
+import { transactionDepthMax, transactionPartsMax } from "../../wire/state-limits.ts";
+import { isReadOnly, type Transaction } from "../../wire/transaction/transaction.ts";
+import type { UserChange } from "../../wire/users/user-change.ts";
 import { type KeptBytes, pooledBytesOf } from "../arguments/given-bytes.ts";
 import type { WriteOptions } from "../call-options.ts";
 
-/** Describes what one write does, for example a put. The client encodes it as a command (kv/command.ts) for the servers. */
+/** Describes what one write does, for example a put. The client encodes it as a command (wire/command.ts). */
 export type Change = Effect & { readonly idempotency?: IdempotencyStamp };
 
 type Effect =

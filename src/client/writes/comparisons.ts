@@ -1,5 +1,5 @@
-import type { TxnComparison as WireComparison } from "../../kv/transaction/comparison.ts";
 import { recognizeCopies } from "../../lib/copies.ts";
+import type { TxnComparison as WireComparison } from "../../wire/transaction/comparison.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkI64, checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";

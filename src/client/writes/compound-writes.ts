@@ -1,8 +1,8 @@
-import type { TxnComparison } from "../../kv/transaction/comparison.ts";
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import type { TxnComparison } from "../../wire/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import {
   checkTtl,

@@ -5,15 +5,16 @@
  * An `add` keeps the lifetime of its key, and no comparison sees a time to live. So it becomes a transaction: a new key gets
  * the lifetime at once, and an existing key is read. If that one has no lifetime, a second write gives it one.
  */
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
+
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 import {
   decodeTransactionResult,
   type OperationResult,
   type TransactionResult,
-} from "../../kv/transaction/transaction-result.ts";
-import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
-import type { ByteReader } from "../../lib/codec.ts";
-import type { AnswerHead } from "../../rpc/reply.ts";
+} from "../../wire/transaction/transaction-result.ts";
 import { givesLifetime, lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
 import type { PutOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";

@@ -1,5 +1,5 @@
-import type { AddOperation } from "../../kv/transaction/add-operation.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import type { AddOperation } from "../../wire/transaction/add-operation.ts";
 import { shown } from "../arguments/given-options.ts";
 import { failureOf, hasCode, withKey } from "../kv-error.ts";
 

@@ -1,7 +1,7 @@
-import { decodeKeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, copyBytes, copyRange, emptyBytes, fromUtf8, ownedBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { decodeKeyRecord } from "../../wire/key-record.ts";
 import { type KeyRecord, withRemainingTime } from "../remaining-time.ts";
 
 /**

@@ -1,7 +1,7 @@
-import type { TxnOperation as WireOperation } from "../../kv/transaction/transaction.ts";
-import type { OperationResult } from "../../kv/transaction/transaction-result.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { recognizeCopies } from "../../lib/copies.ts";
+import type { TxnOperation as WireOperation } from "../../wire/transaction/transaction.ts";
+import type { OperationResult } from "../../wire/transaction/transaction-result.ts";
 
 /** Data from a transaction's reply that is needed to build the result of each operation. */
 export interface ResultContext {

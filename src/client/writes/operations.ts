@@ -1,5 +1,5 @@
-import type { OperationResult, Row } from "../../kv/transaction/transaction-result.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import type { OperationResult, Row } from "../../wire/transaction/transaction-result.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { additionOf, type CounterBounds, checkLimit } from "../arguments/given-numbers.ts";

@@ -1,10 +1,10 @@
 /** Moves a transaction into a namespace, and its results out of it. */
 
-import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
-import type { TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfPrefix } from "../../wire/key-range.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import type { TransactionResult } from "../../wire/transaction/transaction-result.ts";
 
 export function prefixedTransaction(transaction: Transaction, prefix: Bytes): Transaction {
   if (prefix.length === 0) return transaction;

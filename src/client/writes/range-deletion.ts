@@ -1,7 +1,7 @@
-import type { KeyRange } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import type { CallOptions, WriteOptions } from "../call-options.ts";
 import { keysPerSliceMax } from "../client-limits.ts";
 import { KVError, withoutPromise } from "../kv-error.ts";

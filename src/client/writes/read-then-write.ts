@@ -1,11 +1,14 @@
 import { backoffMs } from "../../env/tasks/backoff.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
-import type { TxnOperation } from "../../kv/transaction/transaction.ts";
-import { decodeTransactionResult, type TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import { type Bytes, equalBytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
+import type { TxnOperation } from "../../wire/transaction/transaction.ts";
+import {
+  decodeTransactionResult,
+  type TransactionResult,
+} from "../../wire/transaction/transaction-result.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { lifetimeOf } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";

@@ -1,8 +1,8 @@
 /** Puts a range of keys back as it was. The command line and the HTTP API share this. */
 
 import { parseDuration } from "../../config/units.ts";
-import type { Lifetime } from "../../kv/key-record.ts";
 import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
+import type { Lifetime } from "../../wire/key-record.ts";
 import type { KVClient } from "../kv-client.ts";
 import { KVError, withoutPromise } from "../kv-error.ts";
 import { presentRevisionOf } from "../reads/present-revision.ts";

@@ -1,12 +1,12 @@
-import type { Transaction as WireTransaction } from "../../kv/transaction/transaction.ts";
-import {
-  decodeTransactionResult,
-  type TransactionResult as WireResult,
-} from "../../kv/transaction/transaction-result.ts";
 import { type Bytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import { recognizeCopies } from "../../lib/copies.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import type { Transaction as WireTransaction } from "../../wire/transaction/transaction.ts";
+import {
+  decodeTransactionResult,
+  type TransactionResult as WireResult,
+} from "../../wire/transaction/transaction-result.ts";
 import { givesLifetime } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";

@@ -10,7 +10,7 @@ export interface Passwords {
 
 /**
  * Hashes with argon2id on Bun's thread pool, using the cost parameters that OWASP recommends. They must match
- * kv/users/user-change.ts, which rejects hashes with other parameters.
+ * wire/users/user-change.ts, which rejects hashes with other parameters.
  */
 export const argon2: Passwords = {
   hash(password, done) {

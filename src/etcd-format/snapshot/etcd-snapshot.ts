@@ -4,8 +4,13 @@
 import type { LastEvent } from "../../backup/last-events.ts";
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import type { BackupRow, OtherRow } from "../../env/tables/sqlite-backup.ts";
-import { wideLevel } from "../../kv/feature-level.ts";
 import { attachedRowKey, encodeLeaseTimes, leaseRowKey } from "../../kv/lease/lease-rows.ts";
+import { type Bytes, copyBytes, emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import type { ExaminationProgress } from "../../lib/examination.ts";
+import { frameBodyBytesMax } from "../../rpc/wire-limits.ts";
+import { wideLevel } from "../../wire/feature-level.ts";
 import {
   attachedBytesMax,
   attachedOverheadBytes,
@@ -17,14 +22,9 @@ import {
   usersMax,
   wideLeaseKeyBytesMax,
   wideLeaseKeysMax,
-} from "../../kv/state-limits.ts";
-import { adminRole, isBcrypt, nameBytesMax } from "../../kv/users/user-change.ts";
-import { encodeUserRow, keyOfUserRow, type UserRow } from "../../kv/users/user-rows.ts";
-import { type Bytes, copyBytes, emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
-import { DecodeError } from "../../lib/codec.ts";
-import { KvraftError, messageOf } from "../../lib/error.ts";
-import type { ExaminationProgress } from "../../lib/examination.ts";
-import { frameBodyBytesMax } from "../../rpc/wire-limits.ts";
+} from "../../wire/state-limits.ts";
+import { adminRole, isBcrypt, nameBytesMax } from "../../wire/users/user-change.ts";
+import { encodeUserRow, keyOfUserRow, type UserRow } from "../../wire/users/user-rows.ts";
 import { permissionOf } from "../permission-forms.ts";
 import { leaseOf, shortenedTtlWarning, ttlMsOf } from "../translation.ts";
 import { decode } from "../wire/decode.ts";

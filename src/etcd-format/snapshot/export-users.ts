@@ -1,6 +1,6 @@
-import { adminRole, isBcrypt } from "../../kv/users/user-change.ts";
-import type { UserRow } from "../../kv/users/user-rows.ts";
 import { compareBytes, toUtf8 } from "../../lib/bytes.ts";
+import { adminRole, isBcrypt } from "../../wire/users/user-change.ts";
+import type { UserRow } from "../../wire/users/user-rows.ts";
 import { etcdPermissionOf } from "../permission-forms.ts";
 import { encode } from "../wire/encode.ts";
 import type { BoltWriter } from "./bolt-writer.ts";

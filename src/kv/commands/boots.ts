@@ -1,38 +1,9 @@
-/**
- * The body of a `boots` command is one length-prefixed byte string: a list of server starts, encoded as in
- * ../admitted-boots.ts. Only a leader proposes this command, and never in a client's session.
- */
-import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
-import { type BootRow, decodeBoots, encodeBoots, noteBoots } from "../admitted-boots.ts";
-import { CommandHead } from "../command-head.ts";
-import { incarnationLevel } from "../feature-level.ts";
+import { type BootRow, encodeBoots } from "../../wire/admitted-boots.ts";
+import type { BootsCommand } from "../../wire/commands/boots.ts";
+import { incarnationLevel } from "../../wire/feature-level.ts";
 import { bootsKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
-
-/**
- * A command that records in the replicated state which boots (starts of a server's process) the leader has accepted. Each
- * data directory also lists its own boots. If that list lacks a boot that the cluster has recorded for the node, the
- * directory is a copy or was rolled back.
- */
-export class BootsCommand extends CommandHead {
-  readonly type = "boots";
-  /** The latest start of each member's process, by node id. */
-  readonly boots: ReadonlyMap<string, BootRow>;
-
-  constructor(reader: ByteReader) {
-    super(reader);
-    this.boots = decodeBoots(reader.bytes());
-  }
-}
-
-export function encodeBootsCommand(writer: ByteWriter, command: BootsCommand): void {
-  writer.bytes(encodeBoots(command.boots));
-}
-
-export function checkBoots(reader: ByteReader): void {
-  decodeBoots(reader.bytes());
-}
 
 export function executeBoots(state: State, command: BootsCommand, isRestored: boolean): Result {
   const beginsIncarnation = isRestored && state.boots.size === 0 && state.featureLevel >= incarnationLevel;
@@ -42,4 +13,23 @@ export function executeBoots(state: State, command: BootsCommand, isRestored: bo
   state.bootsChanges++;
   state.store.put(bootsKey, encodeBoots(state.boots), state.revision);
   return plainResult("OK", state.revision);
+}
+
+/**
+ * The maximum number of nodes whose latest boot (process start) is recorded. It is twice the maximum size of a cluster.
+ * Above this limit, the oldest record is dropped. That record usually belongs to a removed member.
+ */
+const nodesMax = 128;
+
+/** Merges `added` into `boots`, keeping each node's latest boot (process start): the one with the higher number. */
+export function noteBoots(boots: Map<string, BootRow>, added: ReadonlyMap<string, BootRow>): void {
+  for (const [nodeId, boot] of added) {
+    if (boot.number <= (boots.get(nodeId)?.number ?? 0)) continue;
+    boots.delete(nodeId);
+    boots.set(nodeId, boot);
+  }
+  for (const nodeId of boots.keys()) {
+    if (boots.size <= nodesMax) break;
+    boots.delete(nodeId);
+  }
 }

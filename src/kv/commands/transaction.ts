@@ -1,15 +1,7 @@
-/** A command that runs one transaction. ../transaction/transaction.ts describes the encoding. */
-
-import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
-import { CommandHead } from "../command-head.ts";
-import { type Execution, isLargeWrite, type OnChange, type Steps, stepBytes } from "../execution.ts";
-import { Overdue } from "../expiry/overdue.ts";
-import { effortLevel, historyLevel, wideLevel } from "../feature-level.ts";
-import { endless } from "../key-record.ts";
-import { userKey } from "../keys.ts";
-import type { Result } from "../result.ts";
-import type { Status } from "../result-status.ts";
-import { type State, wallMsAt } from "../state.ts";
+import type { TransactionCommand } from "../../wire/commands/transaction.ts";
+import { effortLevel, historyLevel, wideLevel } from "../../wire/feature-level.ts";
+import { endless } from "../../wire/key-record.ts";
+import type { Status } from "../../wire/result-status.ts";
 import {
   effortMax,
   leaseKeyBytesMax,
@@ -18,25 +10,16 @@ import {
   readerLeasesMax,
   wideLeaseKeyBytesMax,
   wideLeaseKeysMax,
-} from "../state-limits.ts";
+} from "../../wire/state-limits.ts";
+import type { Transaction } from "../../wire/transaction/transaction.ts";
+import { type Execution, isLargeWrite, type OnChange, type Steps, stepBytes } from "../execution.ts";
+import { Overdue } from "../expiry/overdue.ts";
+import { userKey } from "../keys.ts";
+import type { Result } from "../result.ts";
+import { type State, wallMsAt } from "../state.ts";
 import type { BufferedChange, ChangeBuffer } from "../transaction/change-buffer.ts";
 import type { LeaseLimits } from "../transaction/lease-changes.ts";
-import { decodeTransaction, encodeTransaction, type Transaction } from "../transaction/transaction.ts";
 import { type TransactionContext, TransactionSteps } from "../transaction/transaction-steps.ts";
-
-export class TransactionCommand extends CommandHead {
-  readonly type = "transaction";
-  readonly transaction: Transaction;
-
-  constructor(reader: ByteReader) {
-    super(reader);
-    this.transaction = decodeTransaction(reader);
-  }
-}
-
-export function encodeTransactionCommand(writer: ByteWriter, command: TransactionCommand): void {
-  encodeTransaction(writer, command.transaction);
-}
 
 const firstLimits: LeaseLimits = { leases: leasesMax, keys: leaseKeysMax, keyBytes: leaseKeyBytesMax };
 const wideLimits: LeaseLimits = { leases: leasesMax, keys: wideLeaseKeysMax, keyBytes: wideLeaseKeyBytesMax };

@@ -1,26 +1,10 @@
-/**
- * The `users` command changes users or roles. ../users/user-change.ts describes its encoded body. If the result has the
- * status ErrUsers, its payload is the error message, in UTF-8.
- */
-
 import { toUtf8 } from "../../lib/bytes.ts";
-import type { ByteReader } from "../../lib/codec.ts";
-import { CommandHead } from "../command-head.ts";
+import type { UsersCommand } from "../../wire/commands/users.ts";
+import type { UserChange } from "../../wire/users/user-change.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { changeUsers } from "../users/change-users.ts";
 import { refusalTextsOf } from "../users/refusals.ts";
-import { decodeUserChange, type UserChange } from "../users/user-change.ts";
-
-export class UsersCommand extends CommandHead {
-  readonly type = "users";
-  readonly change: UserChange;
-
-  constructor(reader: ByteReader) {
-    super(reader);
-    this.change = decodeUserChange(reader);
-  }
-}
 
 /**
  * Applies a change of users or roles. The database's revision stays the same, because users and roles have their own

@@ -1,14 +1,15 @@
 import { type Bytes, copyBytes, emptyBytes, keyAsMapKey } from "../../lib/bytes.ts";
-import type { ExpireCommand } from "../commands/expire.ts";
+import type { ExpireCommand } from "../../wire/commands/expire.ts";
+import { expiryPrefix, timeOfRow } from "../../wire/expiry-row.ts";
+import { expireBytesMax } from "../../wire/state-limits.ts";
 import { type Execution, type OnChange, type Steps, stepBytes } from "../execution.ts";
-import { expiryPrefix, userKey } from "../keys.ts";
+import { userKey } from "../keys.ts";
 import { keysNamed } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
 import { type State, wallMsAt } from "../state.ts";
-import { expireBytesMax } from "../state-limits.ts";
 import type { StoreIterator } from "../state-store.ts";
 import { StoreWalk } from "../store-walk.ts";
-import { keyOfRow, rowCovers, timeOfRow } from "./expiry-index.ts";
+import { keyOfRow, rowCovers } from "./expiry-index.ts";
 import { deleteExpired, endLease } from "./overdue.ts";
 
 /**

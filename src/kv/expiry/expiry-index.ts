@@ -10,15 +10,14 @@
  * own record has the true expiry time.
  */
 
-import { hashKey } from "../../leveldb/key-hash.ts";
 import { type Bytes, compareBytes, emptyBytes, successorOf } from "../../lib/bytes.ts";
-import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
-import { expiryPrefix, userKey } from "../keys.ts";
-import { expireBytesMax, sweptRowsMax } from "../state-limits.ts";
+import { hashKey } from "../../lib/key-hash.ts";
+import { expiryKeyOffset, expiryPrefix, timeOfRow } from "../../wire/expiry-row.ts";
+import { expireBytesMax, sweptRowsMax } from "../../wire/state-limits.ts";
+import { userKey } from "../keys.ts";
 import type { StateStore } from "../state-store.ts";
 
-const keyOffset = 9;
 /**
  * The expiry index rounds a key's expiry time down, by at most the remaining time to live divided by this number. Repeated
  * puts of the key then often get the same rounded time, so they need no new row in the index.
@@ -133,18 +132,9 @@ export interface OutdatedRows {
   readonly next: Bytes | undefined;
 }
 
-/** Extracts the wall time, in ms, from a key of the expiry index. Throws DecodeError. */
-export function timeOfRow(row: Bytes): number {
-  if (row[0] !== expiryPrefix || row.length < keyOffset)
-    throw new DecodeError("a row of the expiry index has no time");
-  let timeMs = 0;
-  for (let at = 1; at < keyOffset; at++) timeMs = timeMs * 256 + row[at]!;
-  return timeMs;
-}
-
 /** Extracts the client's key from a key of the expiry index. Returns a copy, which for short keys is faster than a view. */
 export function keyOfRow(row: Bytes): Bytes {
-  return row.slice(keyOffset);
+  return row.slice(expiryKeyOffset);
 }
 
 /**
@@ -163,10 +153,10 @@ export function exactExpiryRow(key: Bytes, expires: number): [Bytes, Bytes] {
 }
 
 function expiryRowKey(timeMs: number, key: Bytes): Bytes {
-  const row = new Uint8Array(keyOffset + key.length);
+  const row = new Uint8Array(expiryKeyOffset + key.length);
   row[0] = expiryPrefix;
-  for (let at = keyOffset - 1, rest = timeMs; at > 0; at--, rest = Math.floor(rest / 256))
+  for (let at = expiryKeyOffset - 1, rest = timeMs; at > 0; at--, rest = Math.floor(rest / 256))
     row[at] = rest % 256;
-  row.set(key, keyOffset);
+  row.set(key, expiryKeyOffset);
   return row;
 }

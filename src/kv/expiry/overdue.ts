@@ -1,11 +1,11 @@
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
+import { overdueLevel } from "../../wire/feature-level.ts";
+import { endless } from "../../wire/key-record.ts";
+import { expireBytesMax, expireCountMax } from "../../wire/state-limits.ts";
 import type { OnChange, Steps } from "../execution.ts";
-import { overdueLevel } from "../feature-level.ts";
-import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import { keysNamed } from "../lease/lease-table.ts";
 import type { State } from "../state.ts";
-import { expireBytesMax, expireCountMax } from "../state-limits.ts";
 
 /**
  * Finds the keys and leases whose time is over at one moment, and that no `expire` command has reached yet. It remembers

@@ -1,13 +1,13 @@
 /** Writes the pages of change-piece.ts. The history has no index by key, so this reads all rows of events backwards. */
 import { type Bytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
-import { isInRange, type KeyRange, rangeOfPrefix } from "../key-range.ts";
-import { pageEnd, type RangeRead, rangeReadBytes, recordRow } from "../range-read.ts";
+import { type ChangePiece, encodePiece } from "../../wire/history/change-piece.ts";
+import { originFrom } from "../../wire/history/origin.ts";
+import { isInRange, type KeyRange, rangeOfPrefix } from "../../wire/key-range.ts";
+import { pageEnd, type RangeRead, rangeReadBytes, recordRow } from "../../wire/range-read.ts";
 import { endsSlice, type SliceLimits } from "../scan.ts";
 import type { State } from "../state.ts";
-import { type ChangePiece, encodePiece } from "./change-piece.ts";
 import { asMissing, type EventRow, eventsIn, rowHeadOf, rowsBefore } from "./event-reader.ts";
-import { originFrom } from "./origin.ts";
 
 /** A page ends after this many bytes of rows, even if time stands still, as in the simulator. */
 const readBytesMax = 4 * 1024 * 1024;

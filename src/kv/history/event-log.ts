@@ -1,8 +1,9 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
+import { authorsLevel, correctedRowsLevel, shortRowsLevel, wallRowsLevel } from "../../wire/feature-level.ts";
+import { type EventKind, eventKinds, type RowPlace, unknownWallMs } from "../../wire/history/event.ts";
 import type { Steps } from "../execution.ts";
-import { authorsLevel, correctedRowsLevel, shortRowsLevel, wallRowsLevel } from "../feature-level.ts";
 import type { StateStore } from "../state-store.ts";
 import {
   asMissing,
@@ -19,14 +20,10 @@ import {
 import {
   authorFlag,
   changeBytes,
-  type EventKind,
-  eventKinds,
   eventRowKey,
   lastFlag,
   type RowHead,
-  type RowPlace,
   readRowHead,
-  unknownWallMs,
   writeRowHead,
 } from "./event-row.ts";
 import { RevisionTimes } from "./revision-times.ts";

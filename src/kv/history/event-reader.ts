@@ -2,18 +2,9 @@ import { advice } from "../../lib/advice.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { type EventKind, eventKinds, type RowPlace } from "../../wire/history/event.ts";
 import type { StateStore, StoreIterator } from "../state-store.ts";
-import {
-  authorFlag,
-  type EventKind,
-  eventKinds,
-  eventRowKey,
-  eventRowPlace,
-  lastFlag,
-  type RowHead,
-  type RowPlace,
-  readRowHead,
-} from "./event-row.ts";
+import { authorFlag, eventRowKey, eventRowPlace, lastFlag, type RowHead, readRowHead } from "./event-row.ts";
 
 /** A change of a key. */
 export interface Event {

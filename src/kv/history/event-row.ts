@@ -21,30 +21,17 @@
  *     key   65 0000000000000002
  *     row   01 0100000000000000 2C01000000000000 0000000000000000 80 01 61 81 01 62
  */
+
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import type { RowPlace } from "../../wire/history/event.ts";
 import { eventPrefix } from "../keys.ts";
-
-export const eventKinds = ["put", "delete", "expired"] as const;
-export type EventKind = (typeof eventKinds)[number];
 
 export interface RowHead {
   readonly timeMs: number;
   readonly wallMs: number;
   readonly bytesBefore: number;
 }
-
-/**
- * The position of a row (batch of events) in the store. `revision` is the revision of the row's first event. `part` is
- * normally 0. If the events of a revision do not fit into one row, they continue in rows with `part` 1, 2, and so on.
- */
-export interface RowPlace {
-  readonly revision: number;
-  readonly part: number;
-}
-
-/** The `wallMs` of the row with which a restored history begins. */
-export const unknownWallMs = 0;
 
 const format = 1;
 /** This bit in an event's kind byte marks the last event of a revision. */

@@ -2,14 +2,15 @@ import { advice } from "../../lib/advice.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import { ColdRead, coldReadsMax, patiently } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { RowPlace } from "../../wire/history/event.ts";
+import { unknownWallMs } from "../../wire/history/event.ts";
+import type { KeyPut, PlainRow, StateChange } from "../../wire/history/state-change.ts";
 import type { Steps } from "../execution.ts";
 import { leasePrefix, signingKeysKey, userKey, usersPrefix } from "../keys.ts";
 import { attachedRowKey, decodeLeaseTimes, leaseIdIn, leaseRowKey } from "../lease/lease-rows.ts";
 import { Pin } from "../pinned/pin.ts";
 import type { State } from "../state.ts";
 import { type Event, type EventRow, newEventIterator, restOfRow } from "./event-reader.ts";
-import { type RowPlace, unknownWallMs } from "./event-row.ts";
-import type { KeyPut, PlainRow, StateChange } from "./state-change.ts";
 
 /** Yields changes, and undefined where its caller should pause for a moment, as after a cold read. */
 export type ChangeSteps = Generator<StateChange | undefined, void, undefined>;

@@ -1,4 +1,4 @@
-import { incarnationLevel } from "../feature-level.ts";
+import { incarnationLevel } from "../../wire/feature-level.ts";
 
 /**
  * The revision of a restored cluster jumps ahead by this number. The old cluster may have kept running after the backup, and

@@ -1,6 +1,6 @@
-import { hashKey } from "../../leveldb/key-hash.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { hashKey } from "../../lib/key-hash.ts";
 
 /**
  * The number of counters in a `KeyFilter`. If the filter holds 100,000 keys, `mayHave` wrongly returns true for about 10% of

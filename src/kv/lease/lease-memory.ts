@@ -1,6 +1,8 @@
 /** The rule for the memory of leases, which are the only part of the state that has no small bound. */
-import { attachedBytesMax, leasesMax } from "../state-limits.ts";
-import type { Transaction, TxnOperation } from "../transaction/transaction.ts";
+
+import { attachedBytesMax, leasesMax } from "../../wire/state-limits.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import { mustFail } from "../../wire/work.ts";
 import { attachedBytesOf, type LeaseTable } from "./lease-table.ts";
 
 /** The manual's minimum. A member with less is treated as if it had this much. */
@@ -46,20 +48,4 @@ export function leaseGrowthOf(transaction: Transaction, leases: Pick<LeaseTable,
   const sumOf = (branch: readonly TxnOperation[]): number =>
     mustFail(transaction, branch) ? 0 : branch.reduce((sum, operation) => sum + growthOf(operation), 0);
   return Math.max(sumOf(transaction.ifTrue), sumOf(transaction.ifFalse));
-}
-
-/**
- * Whether a branch is certain to change nothing, because it begins by granting one lease twice. A write under a lock uses
- * such a branch to fail when the lock is lost.
- */
-export function mustFail(
-  { continuesAfterFailure }: Transaction,
-  [first, second]: readonly TxnOperation[],
-): boolean {
-  return (
-    !continuesAfterFailure &&
-    first?.type === "grant" &&
-    second?.type === "grant" &&
-    first.lease === second.lease
-  );
 }

@@ -1,13 +1,14 @@
 import { type Bytes, compareBytes, concatBytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
-import type { KeyRange } from "../key-range.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
+import { leaseIdBytes } from "../../wire/lease/lease-id.ts";
+import { pageEnd, type RangeRead, rangeReadBytes, recordRow } from "../../wire/range-read.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
-import { pageEnd, type RangeRead, rangeReadBytes, recordRow } from "../range-read.ts";
 import { mayVisit, type SliceLimits } from "../scan.ts";
 import type { State } from "../state.ts";
 import { onlyLeaseIn } from "../users/permissions.ts";
-import { encodeListedLease } from "./lease-read.ts";
-import { attachedKeyIn, leaseIdBytes, leaseIdIn } from "./lease-rows.ts";
+import { attachedKeyIn, leaseIdIn, noDeadlineMs } from "./lease-rows.ts";
+import type { StoredLease } from "./lease-table.ts";
 
 /**
  * Writes one page of a list of leases, or of the keys attached to them. lease-read.ts describes the format. `leaseMs` is the
@@ -99,4 +100,19 @@ function endPage(output: ByteWriter, count: number, next: Bytes | undefined): vo
   output.varint(count);
   output.u8(next === undefined ? 0 : 1);
   if (next !== undefined) output.bytes(next);
+}
+
+/**
+ * Encodes a lease as a `ListedLease`, with the time until it expires. `leaseMs` is the current time on the clock by which
+ * leases expire.
+ */
+function encodeListedLease(
+  output: ByteWriter,
+  { id, ttlMs, deadlineMs, keyCount }: StoredLease,
+  leaseMs: number,
+): void {
+  output.id(id);
+  output.varint(ttlMs);
+  output.varint(deadlineMs === noDeadlineMs ? ttlMs : Math.max(0, deadlineMs - leaseMs));
+  output.varint(keyCount);
 }

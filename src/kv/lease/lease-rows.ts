@@ -9,13 +9,11 @@
  */
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { decodeTtl, leaseIdBytes } from "../../wire/lease/lease-id.ts";
+import { commandTimeMsMax } from "../../wire/state-limits.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
-import { commandTimeMsMax, ttlMsMax, ttlMsMin } from "../state-limits.ts";
 
-export const leaseIdBytes = 8;
 export const pinnedMark: Bytes = Uint8Array.of(1);
-/** The placeholder id for "no lease", used when a transaction compares the lease of a key. */
-export const noLease = "0000000000000000";
 /** The deadline of a lease that only its source can end: on a standby, and after a promotion from etcd. */
 export const noDeadlineMs = commandTimeMsMax;
 /** The time to live of a lease that had ended when its key was read from the history. */
@@ -62,13 +60,6 @@ export function decodeLeaseTimes(value: Bytes): LeaseTimes {
   const times = { ttlMs: decodeTtl(reader), deadlineMs: reader.varint() };
   reader.end();
   return times;
-}
-
-/** Reads the time to live of a lease or a key, in ms. Throws DecodeError when it is outside of the limits. */
-export function decodeTtl(reader: ByteReader): number {
-  const ttlMs = reader.varint();
-  if (ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
-  throw new DecodeError(`a TTL is ${ttlMs} ms, wanted ${ttlMsMin} ms to 10 years`);
 }
 
 function rowKey(prefix: number, id: string, key: Bytes): Bytes {

@@ -1,9 +1,9 @@
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, emptyBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { attachedOverheadBytes } from "../../wire/state-limits.ts";
 import { isLargeWrite } from "../execution.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
-import { attachedOverheadBytes } from "../state-limits.ts";
 import type { StateStore, StoreIterator } from "../state-store.ts";
 import type { KeySet } from "../users/key-set.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
@@ -160,7 +160,7 @@ export class LeaseTable {
     return outside === 0;
   }
 
-  /** Returns the lease to which `key` is pinned, if there is one (../transaction/put-operation.ts). */
+  /** Returns the lease to which `key` is pinned, if there is one (wire/transaction/put-operation.ts). */
   pinnedLeaseOf(key: Bytes): string | undefined {
     if (this.#pinned.size === 0 || !this.#filter.mayHave(key)) return undefined;
     const name = keyAsMapKey(key);

@@ -1,12 +1,15 @@
 import { assert } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader } from "../../lib/codec.ts";
+import { rangeOfKey } from "../../wire/key-range.ts";
+import { type Query, queryOf } from "../../wire/query.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import {
+  decodeTransactionResult,
+  type TransactionResult,
+} from "../../wire/transaction/transaction-result.ts";
 import type { Steps } from "../execution.ts";
-import { rangeOfKey } from "../key-range.ts";
-import { type Query, queryOf } from "../query.ts";
 import type { Result } from "../result.ts";
-import type { Transaction, TxnOperation } from "../transaction/transaction.ts";
-import { decodeTransactionResult, type TransactionResult } from "../transaction/transaction-result.ts";
 import type { Pin } from "./pin.ts";
 import { PinnedTransaction } from "./pinned-transaction.ts";
 

@@ -1,6 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
+import { isAboutLeases, isList, mayBePartOfList, type RangeRead } from "../../wire/range-read.ts";
 import type { Steps } from "../execution.ts";
-import { isAboutLeases, isList, mayBePartOfList, type RangeRead } from "../range-read.ts";
 import { allKeys, onlyLeaseIn } from "../users/permissions.ts";
 import type { Deadline, Pin } from "./pin.ts";
 import { PinnedRead } from "./pinned-read.ts";

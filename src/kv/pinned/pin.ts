@@ -1,11 +1,12 @@
 import type { StoreSnapshot } from "../../leveldb/options.ts";
 import type { Counted } from "../../leveldb/read/key-counter.ts";
 import type { Span } from "../../leveldb/read/span-list.ts";
-import type { StoreRecord, WholeHead } from "../../leveldb/record.ts";
+import type { WholeHead } from "../../leveldb/record.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import type { StoreRecord } from "../../lib/store-record.ts";
+import type { Lifetime } from "../../wire/key-record.ts";
 import { DiskWaits } from "../disk-waits.ts";
-import type { Lifetime } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import type { LeaseTable } from "../lease/lease-table.ts";
 import type { ReadState, State } from "../state.ts";

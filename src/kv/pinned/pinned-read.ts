@@ -1,6 +1,6 @@
 import { copyBetween } from "../../lib/bytes.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import { type Steps, stepBytes } from "../execution.ts";
-import type { KeyRange } from "../key-range.ts";
 import { endsSlice, mayVisit, RangeScan, type SliceLimits } from "../scan.ts";
 import type { StoredRow } from "../state-store.ts";
 import type { Pin } from "./pin.ts";

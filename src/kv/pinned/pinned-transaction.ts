@@ -1,6 +1,6 @@
+import type { Transaction } from "../../wire/transaction/transaction.ts";
 import type { Steps } from "../execution.ts";
 import type { Result } from "../result.ts";
-import type { Transaction } from "../transaction/transaction.ts";
 import { TransactionSteps } from "../transaction/transaction-steps.ts";
 import type { Pin } from "./pin.ts";
 import { PinnedRead } from "./pinned-read.ts";

@@ -3,10 +3,7 @@ import type { VersionVisitor } from "../../leveldb/read/version-walk.ts";
 import type { Store } from "../../leveldb/store.ts";
 import { type Bytes, compareBytes, compareRange, copyBetween } from "../../lib/bytes.ts";
 import { keySeparatorOf } from "../../lib/key-separators.ts";
-import { isInRange, rangeWithin } from "../key-range.ts";
-import { userKey, userKeysEnd } from "../keys.ts";
-import { GrantedRights } from "../users/granted-rights.ts";
-import { allKeys, type Rights } from "../users/permissions.ts";
+import { isInRange, rangeWithin } from "../../wire/key-range.ts";
 import {
   addSize,
   largestKeysMax,
@@ -14,7 +11,10 @@ import {
   spaceOf,
   type UsagePage,
   type UsageRequest,
-} from "./usage-page.ts";
+} from "../../wire/reports/usage-page.ts";
+import { userKey, userKeysEnd } from "../keys.ts";
+import { GrantedRights } from "../users/granted-rights.ts";
+import { allKeys, type Rights } from "../users/permissions.ts";
 
 /** A slice visits so many rows, which takes a millisecond or two. Each 256 bytes that it reads count as one more. */
 const sliceRows = 2048;

@@ -1,14 +1,14 @@
 import { type Bytes, concatBytes, fromUtf8, keyAsMapKey, toUtf8 } from "../../lib/bytes.ts";
 import { abridged } from "../../lib/text.ts";
-import { type FollowCommand, type FollowFields, followOutcome } from "../commands/follow.ts";
+import { type FollowCommand, type FollowFields, followOutcome } from "../../wire/commands/follow.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
+import { decodeMirrored } from "../../wire/standby/mirrored-changes.ts";
 import { type Execution, isLargeWrite, type OnChange, type Steps } from "../execution.ts";
-import type { StateChange } from "../history/state-change.ts";
-import type { KeyRecord } from "../key-record.ts";
 import { partKey, userKey } from "../keys.ts";
 import type { Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { MirrorWriter } from "./mirror-writer.ts";
-import { decodeMirrored } from "./mirrored-changes.ts";
 
 type Life = Pick<KeyRecord, "created" | "count">;
 

@@ -1,14 +1,14 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
+import type { EventKind } from "../../wire/history/event.ts";
+import type { KeyPut, PlainRow, StateChange } from "../../wire/history/state-change.ts";
+import { endless } from "../../wire/key-record.ts";
+import { decodeUserRow, encodeUserRow, type UserRow } from "../../wire/users/user-rows.ts";
 import type { OnChange, Steps } from "../execution.ts";
-import type { EventKind } from "../history/event-row.ts";
-import type { KeyPut, PlainRow, StateChange } from "../history/state-change.ts";
-import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import { unknownTtlMs } from "../lease/lease-rows.ts";
 import type { State } from "../state.ts";
 import { endTokens } from "../users/change-users.ts";
-import { decodeUserRow, encodeUserRow, type UserRow } from "../users/user-rows.ts";
 
 /** Writes the changes of a source into the state of its standby. */
 export class MirrorWriter {

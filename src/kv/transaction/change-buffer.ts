@@ -1,9 +1,9 @@
 import { type Bytes, compareBytes, compareRange, equalBytes } from "../../lib/bytes.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
+import { endless, type KeyRecord, type Lifetime } from "../../wire/key-record.ts";
+import { effortOf } from "../../wire/state-limits.ts";
 import type { OnChange } from "../execution.ts";
-import type { KeyRange } from "../key-range.ts";
-import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { effortOf } from "../state-limits.ts";
 import type { StateStore } from "../state-store.ts";
 import type { RowFilter } from "../store-walk.ts";
 import type { Parts, StoredKeys } from "./stored-keys.ts";

@@ -1,5 +1,5 @@
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
-import type { AddOperation } from "./add-operation.ts";
+import type { AddOperation } from "../../wire/transaction/add-operation.ts";
 
 /** The maximum length of a signed 64-bit number as text: "-9223372036854775808" has 20 characters. */
 const digitsMax = 20;

@@ -1,7 +1,7 @@
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
+import type { Status } from "../../wire/result-status.ts";
+import { attachedBytesMax } from "../../wire/state-limits.ts";
 import { attachedBytesOf, keysNamed, type LeaseTable } from "../lease/lease-table.ts";
-import type { Status } from "../result-status.ts";
-import { attachedBytesMax } from "../state-limits.ts";
 
 /** The state of a lease, including the pending changes of the running transaction. */
 interface ChangedLease {

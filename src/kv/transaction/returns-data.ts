@@ -1,4 +1,4 @@
-import type { Transaction, TxnOperation } from "./transaction.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 
 /** Whether the result of a transaction may contain keys or values. */
 export function returnsData({ ifTrue, ifFalse }: Transaction): boolean {

@@ -1,10 +1,10 @@
 import type { KeyHead, WholeHead } from "../../leveldb/record.ts";
 import { type Bytes, copyBetween, equalBytes } from "../../lib/bytes.ts";
-import type { KeyRange } from "../key-range.ts";
-import type { KeyRecord } from "../key-record.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
+import { effortOf } from "../../wire/state-limits.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import type { ReadState } from "../state.ts";
-import { effortOf } from "../state-limits.ts";
 import type { AtSequence, StoredRow, StoreIterator } from "../state-store.ts";
 import { type RowFilter, StoreWalk } from "../store-walk.ts";
 import { PassedTombstones } from "./passed-tombstones.ts";

@@ -1,16 +1,11 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
-import { type Steps, stepBytes } from "../execution.ts";
-import type { Overdue } from "../expiry/overdue.ts";
-import { numbersLevel, wideLevel } from "../feature-level.ts";
-import { isInRange, type KeyRange } from "../key-range.ts";
-import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
-import { userKey } from "../keys.ts";
-import { type Query, Selector } from "../query.ts";
-import { plainResult, type Result } from "../result.ts";
-import { type Status, statusNumber } from "../result-status.ts";
-import type { ReadState } from "../state.ts";
+import { numbersLevel, wideLevel } from "../../wire/feature-level.ts";
+import { isInRange, type KeyRange } from "../../wire/key-range.ts";
+import { encodeKeyRecord, type KeyRecord } from "../../wire/key-record.ts";
+import type { Query } from "../../wire/query.ts";
+import { type Status, statusNumber } from "../../wire/result-status.ts";
 import {
   changedBytesMax,
   clearedBytesMax,
@@ -21,15 +16,9 @@ import {
   returnedRowsMax,
   scannedKeysMax,
   visitedKeysMax,
-} from "../state-limits.ts";
-import type { AtSequence } from "../state-store.ts";
-import type { RowFilter } from "../store-walk.ts";
-import { type BufferOwner, ChangeBuffer, valueBytesOf } from "./change-buffer.ts";
-import { isRelated, isTrueFor, type KeyCountComparison, type RecordComparison } from "./comparison.ts";
-import { addToNumber } from "./decimal-number.ts";
-import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
-import type { PutExpiry } from "./put-operation.ts";
-import { type Parts, StoredKeys } from "./stored-keys.ts";
+} from "../../wire/state-limits.ts";
+import type { KeyCountComparison, RecordComparison } from "../../wire/transaction/comparison.ts";
+import type { PutExpiry } from "../../wire/transaction/put-operation.ts";
 import type {
   AddOperation,
   DeleteOperation,
@@ -40,8 +29,21 @@ import type {
   RevokeOperation,
   Transaction,
   TxnOperation,
-} from "./transaction.ts";
-import { endMark, moreMark, rowMark } from "./transaction-result.ts";
+} from "../../wire/transaction/transaction.ts";
+import { endMark, moreMark, rowMark } from "../../wire/transaction/transaction-result.ts";
+import { type Steps, stepBytes } from "../execution.ts";
+import type { Overdue } from "../expiry/overdue.ts";
+import { userKey } from "../keys.ts";
+import { Selector } from "../query-selector.ts";
+import { plainResult, type Result } from "../result.ts";
+import type { ReadState } from "../state.ts";
+import type { AtSequence } from "../state-store.ts";
+import type { RowFilter } from "../store-walk.ts";
+import { type BufferOwner, ChangeBuffer, valueBytesOf } from "./change-buffer.ts";
+import { isRelated, isTrueFor } from "./comparison.ts";
+import { addToNumber } from "./decimal-number.ts";
+import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
+import { type Parts, StoredKeys } from "./stored-keys.ts";
 
 /** Thrown when a transaction exceeds a limit. Then the whole transaction fails. */
 class TransactionLimitExceeded extends Error {}

@@ -1,10 +1,11 @@
+import { commandFacts } from "../../wire/command-facts.ts";
+import { leaseLevel } from "../../wire/feature-level.ts";
+import type { LogCommand } from "../../wire/log-command.ts";
+import { levelOfTransaction } from "../../wire/transaction/transaction.ts";
+import { adminRole, type UserChange } from "../../wire/users/user-change.ts";
 import { branchesOf, goneResult } from "../branches.ts";
-import type { LogCommand } from "../command.ts";
-import { leaseLevel } from "../feature-level.ts";
 import type { Result } from "../result.ts";
-import { levelOfTransaction } from "../transaction/transaction.ts";
 import { isPermitted, type Rights } from "./permissions.ts";
-import { adminRole, type UserChange } from "./user-change.ts";
 import type { ReadonlyUserTable } from "./user-table.ts";
 
 /**
@@ -15,17 +16,7 @@ export function isStillPermitted(users: ReadonlyUserTable, command: LogCommand):
   const { type } = command;
   const dependsOnLeases = type === "transaction" && levelOfTransaction(command.transaction) >= leaseLevel;
   if (command.permissionRevision === users.meta.revision && !dependsOnLeases) return true;
-  // Only the servers themselves create these commands, so there is no user to check.
-  if (
-    type === "clock" ||
-    type === "boots" ||
-    type === "level" ||
-    type === "expire" ||
-    type === "sweep" ||
-    type === "backups"
-  )
-    return true;
-  return isPermitted(command, users.rightsOf(command));
+  return !commandFacts[type].isRechecked || isPermitted(command, users.rightsOf(command));
 }
 
 /**

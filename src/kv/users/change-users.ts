@@ -1,8 +1,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { compareBytes, equalBytes } from "../../lib/bytes.ts";
-import { tokensEndLevel } from "../feature-level.ts";
-import type { KeyRange } from "../key-range.ts";
-import type { State } from "../state.ts";
+import { tokensEndLevel } from "../../wire/feature-level.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import {
   boundBytesMax,
   resetsKept,
@@ -11,11 +10,12 @@ import {
   userBytesMax,
   userRolesMax,
   usersMax,
-} from "../state-limits.ts";
-import { clusterLogin } from "./login.ts";
+} from "../../wire/state-limits.ts";
+import { clusterLogin } from "../../wire/users/login.ts";
+import { accesses, adminRole, type UserChange } from "../../wire/users/user-change.ts";
+import type { StoredRole, StoredUser } from "../../wire/users/user-rows.ts";
+import type { State } from "../state.ts";
 import type { UserRefusal } from "./refusals.ts";
-import { accesses, adminRole, type UserChange } from "./user-change.ts";
-import type { StoredRole, StoredUser } from "./user-rows.ts";
 import type { UserTable } from "./user-table.ts";
 
 /** Undefined if the change was made. */

@@ -1,9 +1,10 @@
 import type { Bytes } from "../../lib/bytes.ts";
-import type { KeyRange } from "../key-range.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
+import type { Rank } from "../../wire/users/rank.ts";
+import type { Permission } from "../../wire/users/user-change.ts";
 import type { LeaseTable } from "../lease/lease-table.ts";
 import { KeySet } from "./key-set.ts";
-import type { Rank, Rights, Use } from "./permissions.ts";
-import type { Permission } from "./user-change.ts";
+import type { Rights, Use } from "./permissions.ts";
 
 /** The rights of a client without a valid login while authentication is enabled. */
 export const noRights: Rights = { is: () => false, mayUse: () => false, mayUseLease: () => false };

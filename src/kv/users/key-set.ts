@@ -1,5 +1,5 @@
 import { type Bytes, compareRange } from "../../lib/bytes.ts";
-import type { KeyRange } from "../key-range.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 
 /** An immutable set of keys, defined as a union of key ranges. */
 export class KeySet {

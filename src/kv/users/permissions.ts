@@ -1,49 +1,12 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, emptyBytes, toHex } from "../../lib/bytes.ts";
-import { type KeyRange, rangeOfPrefix } from "../key-range.ts";
-import { leaseIdBytes } from "../lease/lease-rows.ts";
-import { isList, type RangeRead } from "../range-read.ts";
-import type { Transaction, TxnOperation } from "../transaction/transaction.ts";
-import type { UserChange } from "./user-change.ts";
-
-/** The rank that each of these requests needs, whatever its arguments are. */
-const plainRanks = {
-  login: "anybody",
-  "is-leader": "anybody",
-  "users-status": "anybody",
-  // A joining server needs no login. It authenticates with the cluster key or with its certificate instead.
-  join: "anybody",
-  renew: "user",
-  index: "user",
-  "large-request": "user",
-  status: "user",
-  "revision-before": "user",
-  usage: "user",
-  members: "user",
-  "change-own-password": "user",
-  compact: "admin",
-  purge: "admin",
-  test: "admin",
-  "list-users": "admin",
-  "hash-password": "admin",
-  "revoke-tokens": "admin",
-  "change-members": "admin",
-  "transfer-leader": "admin",
-  scrub: "admin",
-  "finalize-upgrade": "admin",
-  activity: "admin",
-  snapshot: "admin",
-  standby: "admin",
-  clock: "server",
-  boots: "server",
-  level: "server",
-  expire: "server",
-  sweep: "server",
-  backups: "server",
-  role: "server",
-  follow: "server",
-} as const;
-export type PlainRequestType = keyof typeof plainRanks;
+import { type KeyRange, rangeOfPrefix } from "../../wire/key-range.ts";
+import { leaseIdBytes } from "../../wire/lease/lease-id.ts";
+import { isList, type RangeRead } from "../../wire/range-read.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import { type PlainRequestType, rankOf } from "../../wire/users/plain-requests.ts";
+import type { Rank } from "../../wire/users/rank.ts";
+import type { UserChange } from "../../wire/users/user-change.ts";
 
 /** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
 export type Request =
@@ -55,9 +18,6 @@ export type Request =
   /** The renewal of a single lease. Each lease in a `renew` command is checked separately. */
   | { readonly type: "renew-lease"; readonly lease: string }
   | { readonly type: PlainRequestType };
-
-/** The privilege level of a request's sender, from lowest to highest. A higher rank includes the lower ones. */
-export type Rank = "user" | "admin" | "server";
 export type Use = "read" | "write";
 
 /** Says what the sender of a request may do. `isPermitted` uses it to allow or deny the request. */
@@ -97,7 +57,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "users":
       return rights.is(serverChanges.includes(request.change.type) ? "server" : "admin");
     default: {
-      const rank = plainRanks[request.type];
+      const rank = rankOf(request.type);
       return rank === "anybody" || rights.is(rank);
     }
   }

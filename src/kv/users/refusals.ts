@@ -5,8 +5,8 @@ import {
   userBytesMax,
   userRolesMax,
   usersMax,
-} from "../state-limits.ts";
-import type { UserChange } from "./user-change.ts";
+} from "../../wire/state-limits.ts";
+import type { UserChange } from "../../wire/users/user-change.ts";
 
 /** Why a change of users or roles is refused. */
 export type UserRefusal =

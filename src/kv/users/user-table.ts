@@ -1,10 +1,5 @@
-import { usersPrefix } from "../keys.ts";
-import { type LeaseTable, rowsWithPrefix } from "../lease/lease-table.ts";
-import type { StateStore } from "../state-store.ts";
-import { adminRights, GrantedRights, noRights, serverRights } from "./granted-rights.ts";
-import { clusterLogin, type Login } from "./login.ts";
-import type { Rights } from "./permissions.ts";
-import { adminRole } from "./user-change.ts";
+import { clusterLogin, type Login } from "../../wire/users/login.ts";
+import { adminRole } from "../../wire/users/user-change.ts";
 import {
   decodeUserRow,
   encodeUserRow,
@@ -14,7 +9,12 @@ import {
   type StoredUser,
   type UserRow,
   type UsersMeta,
-} from "./user-rows.ts";
+} from "../../wire/users/user-rows.ts";
+import { usersPrefix } from "../keys.ts";
+import { type LeaseTable, rowsWithPrefix } from "../lease/lease-table.ts";
+import type { StateStore } from "../state-store.ts";
+import { adminRights, GrantedRights, noRights, serverRights } from "./granted-rights.ts";
+import type { Rights } from "./permissions.ts";
 
 /** A user and the user's cached rights, which are computed on first use. */
 interface Account {

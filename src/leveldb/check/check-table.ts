@@ -4,7 +4,7 @@ import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
 import { KvraftError, problemOf } from "../../lib/error.ts";
 import type { Finding } from "../../lib/examination.ts";
-import { hashRange } from "../key-hash.ts";
+import { hashRange } from "../../lib/key-hash.ts";
 import type { TableFile } from "../manifest.ts";
 import { printableKey } from "../printable-key.ts";
 import { decodeRecord } from "../record.ts";

@@ -1,5 +1,5 @@
 import { compareBytes } from "../../lib/bytes.ts";
-import { hashKey } from "../key-hash.ts";
+import { hashKey } from "../../lib/key-hash.ts";
 import type { RunState, TableFile } from "../manifest.ts";
 import { RunSource } from "../run/run-source.ts";
 import { sectionNames } from "../run/split.ts";

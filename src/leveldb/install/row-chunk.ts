@@ -19,13 +19,8 @@
  */
 import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import {
-  decodeRecord,
-  putHeaderBytes,
-  type StoredRecord,
-  type StoreRecord,
-  writePutHeader,
-} from "../record.ts";
+import type { StoreRecord } from "../../lib/store-record.ts";
+import { decodeRecord, putHeaderBytes, type StoredRecord, writePutHeader } from "../record.ts";
 import type { RowSource, RunRowSink } from "../run/row-stream.ts";
 
 /** The maximum size of a row's header, in bytes. The header consists of three varints. */

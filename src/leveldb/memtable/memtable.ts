@@ -8,9 +8,9 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
+import type { Lifetime } from "../../lib/store-record.ts";
 import {
   type Generation,
-  type Lifetime,
   type MutableLife,
   putHeaderBytes,
   tombstoneRecord,

@@ -1,16 +1,10 @@
 /** Reads of one key. They ask the layers, newest first, and read values only from the layer that answers. */
 import { sqlitePageBytes } from "../../env/tables/tables.ts";
 import { type Bytes, copyBetween, emptyBytes } from "../../lib/bytes.ts";
-import { hashKey } from "../key-hash.ts";
+import { hashKey } from "../../lib/key-hash.ts";
+import { type StoreRecord, withLifetime } from "../../lib/store-record.ts";
 import type { Memtable } from "../memtable/memtable.ts";
-import {
-  foldLife,
-  type Generation,
-  type KeyHead,
-  type StoreRecord,
-  type WholeHead,
-  withLifetime,
-} from "../record.ts";
+import { foldLife, type Generation, type KeyHead, type WholeHead } from "../record.ts";
 import type { Run } from "../run/run.ts";
 import type { Section } from "../run/section.ts";
 import { ShownRow } from "./shown-row.ts";

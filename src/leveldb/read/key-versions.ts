@@ -1,6 +1,7 @@
 import { type Bytes, copyBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { foldLife, type Generation, type Lifetime, withLifetime } from "../record.ts";
+import { type Lifetime, withLifetime } from "../../lib/store-record.ts";
+import { foldLife, type Generation } from "../record.ts";
 import type { Cursor } from "./cursor.ts";
 import { ShownRow } from "./shown-row.ts";
 import type { View } from "./view.ts";

@@ -1,7 +1,8 @@
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, compareRanges } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { foldLife, type StoreRecord, withLifetime } from "../record.ts";
+import { type StoreRecord, withLifetime } from "../../lib/store-record.ts";
+import { foldLife } from "../record.ts";
 import type { VersionedRange } from "../retention.ts";
 import type { Cursor } from "./cursor.ts";
 import type { Gap, Gaps, ReadPoint } from "./gaps.ts";

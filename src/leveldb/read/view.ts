@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { hashKey } from "../key-hash.ts";
+import { hashKey } from "../../lib/key-hash.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import { MemtableCursor } from "../memtable/memtable-cursor.ts";
 import { HistoryCursor } from "../run/history-cursor.ts";

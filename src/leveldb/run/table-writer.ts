@@ -2,7 +2,7 @@ import type { TableBuilder } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import { hashRange } from "../key-hash.ts";
+import { hashRange } from "../../lib/key-hash.ts";
 import type { TableFile } from "../manifest.ts";
 import { isTombstoneAt } from "../record.ts";
 import type { DroppedRows } from "../retention.ts";

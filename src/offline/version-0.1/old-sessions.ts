@@ -4,9 +4,10 @@
  *
  *     session = version u8 (1), bornMs, activeMs, activeIndex, last, first: varints, then the results of first .. last
  */
-import type { SessionStamp } from "../../kv/command-head.ts";
+
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
+import type { SessionStamp } from "../../wire/command-head.ts";
 
 // The limits of version 0.1. They must not follow those of the present state machine.
 const lifeMs = 600_000;

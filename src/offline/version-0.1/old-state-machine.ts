@@ -8,7 +8,6 @@
  */
 
 import { oldLevel } from "../../backup/version-0.1/backup-fields.ts";
-import type { SessionStamp } from "../../kv/command-head.ts";
 import { metaKey, sessionPrefix, userKey } from "../../kv/keys.ts";
 import { encodeMeta, readMeta } from "../../kv/meta.ts";
 import type { StateStore } from "../../kv/state-store.ts";
@@ -16,6 +15,7 @@ import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Entry } from "../../raft/types.ts";
+import type { SessionStamp } from "../../wire/command-head.ts";
 import { OldSessions } from "./old-sessions.ts";
 
 const putType = 1;

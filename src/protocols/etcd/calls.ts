@@ -1,12 +1,12 @@
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import { code, type EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
-import { minSupportedLevel } from "../../kv/feature-level.ts";
-import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
 import { Traffic } from "../../rpc/traffic.ts";
 import { CallCounts } from "../../service/call-counts.ts";
 import { ownSource } from "../../service/caller.ts";
 import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
+import { minSupportedLevel } from "../../wire/feature-level.ts";
+import { clusterLogin, type Login } from "../../wire/users/login.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
 import { InputBudget } from "./input-budget.ts";

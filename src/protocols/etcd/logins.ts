@@ -3,10 +3,10 @@ import { ServiceError } from "../../api/service-error.ts";
 import { defaultTokenRenewal, defaultTokenTtlMs } from "../../config/defaults.ts";
 import type { Socket } from "../../env/net/net.ts";
 import { code, errors, ownError } from "../../etcd-format/errors.ts";
-import type { Login } from "../../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import type { Admitted } from "../../service/access/logins.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
+import type { Login } from "../../wire/users/login.ts";
 
 /** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */
 const tokensMax = 32_768;

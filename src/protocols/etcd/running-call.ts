@@ -11,8 +11,6 @@ import {
 } from "../../etcd-format/errors.ts";
 import { encode } from "../../etcd-format/wire/encode.ts";
 import type { Draft, Message, MessageName } from "../../etcd-format/wire/messages.ts";
-import { isDecided } from "../../kv/result-status.ts";
-import type { Login } from "../../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { Queue } from "../../lib/queue.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
@@ -20,6 +18,8 @@ import type { Traffic } from "../../rpc/traffic.ts";
 import type { ClientConnection } from "../../service/caller.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
+import { isDecided } from "../../wire/result-status.ts";
+import type { Login } from "../../wire/users/login.ts";
 import type { ConnectionUse } from "../http1/connection-table.ts";
 import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver } from "./call.ts";
 import type { ClientIdentity } from "./logins.ts";

@@ -1,5 +1,5 @@
 import { KVError } from "../../client/kv-error.ts";
-import { type Status, statuses } from "../../kv/result-status.ts";
+import { type Status, statuses } from "../../wire/result-status.ts";
 import { HttpError, quoted } from "../http1/http-error.ts";
 
 export function wrongMethod(method: string, path: string, allowed: readonly string[]): HttpError {

@@ -1,6 +1,6 @@
 import { type Credential, passwordBytesMax, tokenBytesMax } from "../../api/calls/users.ts";
-import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { nameBytesMax } from "../../wire/users/user-change.ts";
 import { HttpError } from "../http1/http-error.ts";
 
 /** Parses the header Authorization: a token or a password. Throws an HttpError, which never quotes the header. */

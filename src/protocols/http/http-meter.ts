@@ -1,8 +1,8 @@
-import { type KeyRange, rangeOfPrefix, rangeWithin } from "../../kv/key-range.ts";
-import type { Login } from "../../kv/users/login.ts";
 import { concatBytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { type MeteredRequest, rangeEndOf } from "../../service/activity/metered-request.ts";
 import type { Services } from "../../service/services.ts";
+import { type KeyRange, rangeOfPrefix, rangeWithin } from "../../wire/key-range.ts";
+import type { Login } from "../../wire/users/login.ts";
 import type { HttpResponse } from "../http1/response.ts";
 import type { ApiCall, Route } from "./api/route.ts";
 

@@ -1,6 +1,6 @@
 import type { KVClient } from "../../client/kv-client.ts";
-import type { Status } from "../../kv/result-status.ts";
 import type { CallSpan, HttpHost } from "../../service/port-host.ts";
+import type { Status } from "../../wire/result-status.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { HttpError } from "../http1/http-error.ts";
 import { HttpListener } from "../http1/http-listener.ts";

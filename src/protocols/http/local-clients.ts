@@ -1,8 +1,8 @@
 import { clientEndsOf, KVClient } from "../../client/kv-client.ts";
 import { Scope } from "../../env/tasks/scope.ts";
-import { clientWatchesMax } from "../../kv/history/watch-messages.ts";
-import type { Login } from "../../kv/users/login.ts";
 import type { HttpHost } from "../../service/port-host.ts";
+import { clientWatchesMax } from "../../wire/history/watch-messages.ts";
+import type { Login } from "../../wire/users/login.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { localDialer } from "../http1/local-dialer.ts";
 import { busy } from "./api-errors.ts";

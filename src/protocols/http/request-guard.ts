@@ -1,9 +1,9 @@
 import { isLoopbackHost } from "../../address/address.ts";
 import type { Credential } from "../../api/calls/users.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
-import type { Login } from "../../kv/users/login.ts";
 import type { Admitted } from "../../service/access/logins.ts";
 import type { HttpHost } from "../../service/port-host.ts";
+import type { Login } from "../../wire/users/login.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { HttpError } from "../http1/http-error.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";

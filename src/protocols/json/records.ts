@@ -5,9 +5,9 @@ import type { KeyVersion } from "../../client/reads/scanned-record.ts";
 import type { Role, RolePermission } from "../../client/users/user-list.ts";
 import type { WatchEvent } from "../../client/watch/watch-event.ts";
 import { isUtf8 } from "../../env/is-utf8.ts";
-import type { ChangeOrigin } from "../../kv/history/origin.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, type Encoding, fromUtf8, toHex } from "../../lib/bytes.ts";
+import type { ChangeOrigin } from "../../wire/history/origin.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
 
 /**
  * Encodes bytes as one JSON field. For the name `value`, the field is `value` (text), `valueHex` or `valueBase64`,

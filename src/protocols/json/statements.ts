@@ -5,12 +5,12 @@ import { rangeAfter } from "../../client/arguments/given-range.ts";
 import { ambiguityOf } from "../../client/writes/ambiguous-conditions.ts";
 import { operations as ofLibrary } from "../../client/writes/operations.ts";
 import { durationPattern } from "../../config/units.ts";
-import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
-import { noLease } from "../../kv/lease/lease-rows.ts";
-import { relationBySign, type TxnComparison } from "../../kv/transaction/comparison.ts";
-import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { type KeyRange, rangeWithin } from "../../wire/key-range.ts";
+import { noLease } from "../../wire/lease/lease-id.ts";
+import { relationBySign, type TxnComparison } from "../../wire/transaction/comparison.ts";
+import type { TxnOperation } from "../../wire/transaction/transaction.ts";
 import { closed, FieldError, givenBytes, named, oneOf, truth } from "./schema.ts";
 import { parseTtlMs, wantedTtl } from "./ttl.ts";
 

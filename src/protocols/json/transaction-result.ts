@@ -1,7 +1,7 @@
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
-import type { OperationResult, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { type Encoding, toUtf8 } from "../../lib/bytes.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import type { OperationResult, TransactionResult } from "../../wire/transaction/transaction-result.ts";
 import { jsonField, recordJson } from "./records.ts";
 
 /** Returns how many keys a delete operation removed, whether it targeted one key or a range. */

@@ -1,7 +1,7 @@
 import { RequestSize } from "../../client/request-size.ts";
-import { transactionDepthMax, transactionPartsMax } from "../../kv/state-limits.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { briefly } from "../../lib/text.ts";
+import { transactionDepthMax, transactionPartsMax } from "../../wire/state-limits.ts";
 
 export const tooDeep = `transactions are nested more than ${transactionDepthMax} deep`;
 

@@ -9,11 +9,11 @@
  */
 import type { TObject, TSchema } from "@sinclair/typebox";
 import { measureJson } from "../../client/request-size.ts";
-import { transactionDepthMax } from "../../kv/state-limits.ts";
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
+import { transactionDepthMax } from "../../wire/state-limits.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 import { decodeField, formOf, formsOf } from "./byte-fields.ts";
 import { isJsonObject, type JsonDocument, JsonNumber, type Path, readDocument } from "./document.ts";
 import { check, FieldError } from "./schema.ts";

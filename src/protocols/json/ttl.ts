@@ -1,5 +1,5 @@
 import { parseDurationWithUnit } from "../../config/units.ts";
-import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
+import { ttlMsMax, ttlMsMin } from "../../wire/state-limits.ts";
 
 export const wantedTtl = "a duration from 10ms to 10 years with its unit (ms, s, m, h, d), like 10s";
 

@@ -1,13 +1,5 @@
 import { adminCallsById } from "../../api/admin-calls.ts";
-import { decodeCommand, type LogCommand, levelOfType } from "../../kv/command.ts";
-import { isTagged } from "../../kv/command-tag.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { minSupportedLevel, minSupportedRelease } from "../../kv/feature-level.ts";
-import { encodeKeyRecord, type KeyRecord } from "../../kv/key-record.ts";
-import { decodeRangeRead, isList, type RangeRead } from "../../kv/range-read.ts";
 import type { Result } from "../../kv/result.ts";
-import { isDecided, type Status } from "../../kv/result-status.ts";
-import type { Login } from "../../kv/users/login.ts";
 import { type Bytes, emptyBytes, ownedBytes } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { Connection } from "../../rpc/connection.ts";
@@ -24,6 +16,15 @@ import {
 import type { MeteredRequest } from "../../service/activity/metered-request.ts";
 import type { Caller, IndexRead, KeyRead, PageRead, ReadHead, RefusalFacts } from "../../service/caller.ts";
 import type { RequestProcessor } from "../../service/request-processor.ts";
+import { decodeCommand, levelOfType } from "../../wire/command.ts";
+import { isTagged } from "../../wire/command-tag.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
+import { minSupportedLevel, minSupportedRelease } from "../../wire/feature-level.ts";
+import { encodeKeyRecord, type KeyRecord } from "../../wire/key-record.ts";
+import type { LogCommand } from "../../wire/log-command.ts";
+import { decodeRangeRead, isList, type RangeRead } from "../../wire/range-read.ts";
+import { isDecided, type Status } from "../../wire/result-status.ts";
+import type { Login } from "../../wire/users/login.ts";
 import { type ConnectionInfo, senderOf } from "./connection-info.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 

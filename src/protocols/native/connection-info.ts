@@ -1,11 +1,11 @@
-import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import type { HelloPurpose } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
 import { isForwarded, type RequestHead } from "../../rpc/request.ts";
 import type { RequestSeries, SeriesByKind } from "../../service/request-meter.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
+import { clusterLogin, type Login } from "../../wire/users/login.ts";
 
 /** The latency metrics of the native protocol, indexed by RPC method number. */
 export type SeriesByMethod = readonly (RequestSeries | undefined)[];

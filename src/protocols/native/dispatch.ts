@@ -2,15 +2,15 @@ import { type AdminCallName, type adminCalls, adminCallsById } from "../../api/a
 import { type AdminCall, responseCodecOf } from "../../api/call.ts";
 import type { Codec } from "../../api/codec.ts";
 import { ServiceError } from "../../api/service-error.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
-import type { Status } from "../../kv/result-status.ts";
-import type { Login } from "../../kv/users/login.ts";
 import { type ByteReader, DecodeError } from "../../lib/codec.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { mayForward, type RequestHead } from "../../rpc/request.ts";
 import type { RefusalFacts } from "../../service/caller.ts";
 import type { Problem } from "../../service/command-limits.ts";
 import type { MemberServices } from "../../service/services.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
+import type { Status } from "../../wire/result-status.ts";
+import type { Login } from "../../wire/users/login.ts";
 import { type ConnectionInfo, senderOf } from "./connection-info.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Replies, ReplyTo } from "./replies.ts";

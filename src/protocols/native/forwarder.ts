@@ -1,10 +1,6 @@
 import type { AdminCall } from "../../api/call.ts";
 import { adminReplyOf, type Failure, replyOf } from "../../api/call-reply.ts";
-import type { SessionStamp } from "../../kv/command-head.ts";
-import { decodeKeyRecord } from "../../kv/key-record.ts";
-import { encodeRangeRead } from "../../kv/range-read.ts";
 import type { Result } from "../../kv/result.ts";
-import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import { AssertionError } from "../../lib/assert.ts";
 import { type Bytes, copyBytes, ownedBytes } from "../../lib/bytes.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -24,6 +20,10 @@ import {
 } from "../../service/caller.ts";
 import type { Forwarding, OnIndex } from "../../service/forwarding.ts";
 import type { MemberCaller, MemberLeader } from "../../service/members/member-caller.ts";
+import type { SessionStamp } from "../../wire/command-head.ts";
+import { decodeKeyRecord } from "../../wire/key-record.ts";
+import { encodeRangeRead } from "../../wire/range-read.ts";
+import { clusterLogin, type Login } from "../../wire/users/login.ts";
 
 export interface ForwarderOptions {
   /** Returns the id of the leader. Undefined when this node knows no leader, or when it leads itself. */

@@ -1,9 +1,9 @@
 import { ServiceError } from "../../api/service-error.ts";
-import { clusterLogin } from "../../kv/users/login.ts";
-import type { UserChange } from "../../kv/users/user-change.ts";
 import { isStale } from "../../rpc/request.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import type { MemberServices } from "../../service/services.ts";
+import { clusterLogin } from "../../wire/users/login.ts";
+import type { UserChange } from "../../wire/users/user-change.ts";
 import { type AdminHandlers, waitingCallBytes } from "./dispatch.ts";
 
 /** Connects each administrative call (api/calls) to its service. */

@@ -1,10 +1,10 @@
 import type { Clock } from "../../env/clock.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import type { Frame } from "../../rpc/frame.ts";
 import { method } from "../../rpc/method.ts";
 import type { RequestProcessor } from "../../service/request-processor.ts";
 import type { MemberServices } from "../../service/services.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import { ClientRequests } from "./client-requests.ts";
 import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "./connection-info.ts";
 import { DirtyConnections } from "./dirty-connections.ts";

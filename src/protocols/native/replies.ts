@@ -1,4 +1,3 @@
-import { type DecidedStatus, isRetryable, type Status, statusNumber } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { Connection } from "../../rpc/connection.ts";
@@ -8,6 +7,7 @@ import type { MeteredRequest } from "../../service/activity/metered-request.ts";
 import type { ReadHead, RefusalFacts } from "../../service/caller.ts";
 import type { ReplicaStatus } from "../../service/replica-status.ts";
 import type { RequestMeter } from "../../service/request-meter.ts";
+import { type DecidedStatus, isRetryable, type Status, statusNumber } from "../../wire/result-status.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { DirtyConnections } from "./dirty-connections.ts";
 

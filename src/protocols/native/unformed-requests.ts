@@ -1,9 +1,9 @@
 import { adminCallsById } from "../../api/admin-calls.ts";
 import { grantCodec } from "../../api/calls/users.ts";
-import { statusNumber } from "../../kv/result-status.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { type Frame, frameKind } from "../../rpc/frame.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../rpc/reply.ts";
+import { statusNumber } from "../../wire/result-status.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 
 /** Answers a request of a client while this server serves no cluster. Without `statusJson`, refuses every request. */

@@ -1,12 +1,3 @@
-import {
-  decodeOrders,
-  type EventPage,
-  encodeEventPage,
-  noticeType,
-  type WatchOrder,
-} from "../../kv/history/watch-messages.ts";
-import { type Status, statusNumber } from "../../kv/result-status.ts";
-import type { Login } from "../../kv/users/login.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { Freshness } from "../../replica/freshness.ts";
@@ -21,6 +12,15 @@ import type { RefusalFacts } from "../../service/caller.ts";
 import { eventPageBytes } from "../../service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
 import type { Watches } from "../../service/watch/watches.ts";
+import {
+  decodeOrders,
+  type EventPage,
+  encodeEventPage,
+  noticeType,
+  type WatchOrder,
+} from "../../wire/history/watch-messages.ts";
+import { type Status, statusNumber } from "../../wire/result-status.ts";
+import type { Login } from "../../wire/users/login.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
@@ -44,7 +44,7 @@ interface Shared {
   readonly unwritten: Set<Notices>;
 }
 
-/** Connects `Watches` to kvraft's wire protocol: decodes requests and encodes events (kv/history/watch-messages.ts). */
+/** Connects `Watches` to kvraft's wire protocol: decodes requests and encodes events (wire/history/watch-messages.ts). */
 export class WatchRequests {
   readonly #options: WatchRequestsOptions;
   readonly #notices = new WeakMap<Connection<ConnectionInfo>, Notices>();

@@ -1,8 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
-import type { BootRow } from "../../kv/admitted-boots.ts";
-import { encodeCommand } from "../../kv/command.ts";
-import { nobody } from "../../kv/command-head.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
@@ -13,6 +10,9 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Configuration, Index, NodeId, RaftMessage } from "../../raft/types.ts";
 import type { Boot, ProcessStart, RefusalCode } from "../../rpc/hello.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
+import type { BootRow } from "../../wire/admitted-boots.ts";
+import { encodeCommand } from "../../wire/command.ts";
+import { nobody } from "../../wire/command-head.ts";
 import type { DataDirectory } from "../datadir/data-directory.ts";
 import type { Driver } from "../driver.ts";
 import { Admission } from "./admission.ts";

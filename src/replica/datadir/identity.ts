@@ -26,13 +26,13 @@
 import type { ListedServer } from "../../config/config.ts";
 import type { Disk } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { advice } from "../../lib/advice.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { noId } from "../../rpc/hello.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import { type Members, noMembers, readMembers, writeMembers } from "../members/members.ts";
 
 /**

@@ -1,9 +1,9 @@
 import type { ServerConfig } from "../../config/config.ts";
 import { sleep } from "../../env/tasks/waits.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
 import type { StoredBackupRecord } from "../../kv/stored-backup-record.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import type { Replica } from "../replica.ts";
 
 /** Identifies a state of the state machine by its last applied log entry. */

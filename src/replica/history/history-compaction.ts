@@ -1,9 +1,9 @@
-import { compactCommand } from "../../kv/command.ts";
 import type { Steps } from "../../kv/execution.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
+import { compactCommand } from "../../wire/command.ts";
 import type { ClusterTime } from "../cluster-time.ts";
 import type { UsedParts } from "../member-parts.ts";
 import type { Quota } from "../space/quota.ts";

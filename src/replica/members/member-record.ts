@@ -18,7 +18,6 @@
 import { isServerUrl, parseAddress } from "../../address/address.ts";
 import { areClientUrls, arePeerUrls } from "../../address/member-url.ts";
 import { isMemberName } from "../../address/server-name.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import {
   type Bytes,
   concatBytes,
@@ -30,6 +29,7 @@ import {
 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { NodeId } from "../../raft/types.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import type { Profile } from "./profile.ts";
 
 /**

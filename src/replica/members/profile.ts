@@ -10,7 +10,7 @@ import {
 import { tcpUrlsOf } from "../../address/listen-url.ts";
 import { isPeerless, parsePeerUrl } from "../../address/member-url.ts";
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
 export interface Profile {

@@ -1,7 +1,6 @@
 import { type Address, formatAddress, parseAddress } from "../../address/address.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import { Histogram } from "../../lib/histogram.ts";
@@ -13,6 +12,7 @@ import { type HelloReply, makeHello, type ProcessStart } from "../../rpc/hello.t
 import type { CallFailure, CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { Traffic } from "../../rpc/traffic.ts";
 import { packetBytesMax } from "../../rpc/wire-limits.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import { titleOf } from "../members/profile.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 import { ExitDetector } from "./exit-detector.ts";

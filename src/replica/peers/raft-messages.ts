@@ -25,7 +25,7 @@
  *
  * Example: a heartbeat of term 3 with commit 200, context 1, lease time 300 and held 198 is 03 C8 01 01 AC 02 C6 01.
  */
-import { commandTimeMsMax } from "../../kv/state-limits.ts";
+
 import { unreachable } from "../../lib/assert.ts";
 import { copyBytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -39,6 +39,7 @@ import {
 } from "../../raft/types.ts";
 import { EntryReader, writeEntry } from "../../raftlog/records.ts";
 import { method } from "../../rpc/method.ts";
+import { commandTimeMsMax } from "../../wire/state-limits.ts";
 
 /** The connection that a message takes. Large messages take the bulk connection, so that they do not delay a heartbeat. */
 export type PeerPurpose = "control" | "bulk";

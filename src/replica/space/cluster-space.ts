@@ -4,12 +4,13 @@ import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { method } from "../../rpc/method.ts";
+import type { Work } from "../../wire/work.ts";
 import type { UsedParts } from "../member-parts.ts";
 import { idleMeasureMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import type { SmallerVoters } from "./smaller-voters.ts";
-import type { SpaceVerdict, Work } from "./space-rules.ts";
+import type { SpaceVerdict } from "./space-rules.ts";
 import { hasClearlyMore } from "./standing.ts";
 
 const tellEveryMs = 100;

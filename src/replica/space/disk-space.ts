@@ -1,16 +1,17 @@
 import type { DiskStatus, FileSystemStatus } from "../../api/status.ts";
 import type { FileSystemSpace } from "../../env/disk/file-systems.ts";
 import type { Env } from "../../env/env.ts";
-import { changesKeys } from "../../kv/command.ts";
 import { tombstoneBytesMaxOf } from "../../leveldb/space-needs.ts";
 import type { Entry } from "../../raft/types.ts";
 import { defaultLogOptions } from "../../raftlog/log-options.ts";
+import { changesKeys } from "../../wire/command.ts";
+import type { Work } from "../../wire/work.ts";
 import type { UsedParts } from "../member-parts.ts";
 import * as sizes from "./budget.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { PendingWrites } from "./pending-writes.ts";
 import { ReserveFiles } from "./reserve-file.ts";
-import { type Measurement, SpaceLedger, type SpaceVerdict, shortMsMax, type Work } from "./space-rules.ts";
+import { type Measurement, SpaceLedger, type SpaceVerdict, shortMsMax } from "./space-rules.ts";
 import { heldBytesOn, shareOf } from "./standing.ts";
 import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 

@@ -2,14 +2,11 @@
  * The rules of a member's disk space, without a clock or a disk. `judgeSpace` turns measurements into one state, and
  * `SpaceLedger` admits work by that state until the next measurement.
  */
+
 import { assert } from "../../lib/assert.ts";
+import type { Work } from "../../wire/work.ts";
 import { type Budget, graceBytesOf } from "./budget.ts";
 
-/**
- * The kinds of work, in the order in which a filling disk stops them. "compaction" is a small write without which a client
- * does not compact. "upkeep" adds nothing to the store: renewals, time, expiry, compaction itself, and administration.
- */
-export type Work = "data" | "deletion" | "compaction" | "upkeep";
 /** When work fits. After "soon" the client should retry, because the member is freeing space. */
 export type SpaceVerdict = "now" | "soon" | "never";
 

@@ -1,7 +1,7 @@
-import { expiryPrefix } from "../../kv/keys.ts";
 import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
 import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
+import { expiryPrefix } from "../../wire/expiry-row.ts";
 import { ignoringDiskErrors } from "../datadir/scratch.ts";
 import type { UsedParts } from "../member-parts.ts";
 import type { SpaceUsage } from "./budget.ts";

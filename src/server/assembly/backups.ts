@@ -19,14 +19,14 @@ import { nodeOs } from "../../env/node-modules.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { type KeyFile, noKeys, readKeyFile } from "../../env/storage/backup-keys.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
-import { minSupportedLevel } from "../../kv/feature-level.ts";
-import { clusterLogin } from "../../kv/users/login.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { newId } from "../../replica/datadir/ids.ts";
 import { ownSource } from "../../service/caller.ts";
 import { openLocalSnapshot } from "../../service/local-snapshot.ts";
 import type { MemberServices } from "../../service/services.ts";
+import { minSupportedLevel } from "../../wire/feature-level.ts";
+import { clusterLogin } from "../../wire/users/login.ts";
 import type { KVServer } from "../kv-server.ts";
 
 export interface BackupOptions {

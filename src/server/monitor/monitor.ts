@@ -2,11 +2,11 @@ import { conditionCodes, type HealthCheck, type Probe } from "../../api/conditio
 import type { BackupStatus, HealthCondition } from "../../api/status.ts";
 import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { ownProfile } from "../../replica/members/profile.ts";
 import type { CallCounts } from "../../service/call-counts.ts";
 import type { ForwardingReport, PortTracer } from "../../service/port-host.ts";
 import { type RequestSummary, summaryOf } from "../../service/request-summary.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";

@@ -1,8 +1,8 @@
 import { stallParts } from "../../api/conditions.ts";
-import { isDecided, statuses } from "../../kv/result-status.ts";
 import { fileBytesOf } from "../../leveldb/properties.ts";
 import { voters } from "../../raft/quorum.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { isDecided, statuses } from "../../wire/result-status.ts";
 import type { Node } from "../node.ts";
 import { by, type Exposition } from "./exposition.ts";
 

@@ -1,11 +1,11 @@
-import type { SlowFacts } from "../../kv/reports/activity-report.ts";
-import { slashByte } from "../../kv/reports/usage-page.ts";
 import { printableKey } from "../../leveldb/printable-key.ts";
 import { toHex } from "../../lib/bytes.ts";
 import type { DriverMeter } from "../../replica/driver-meter.ts";
 import type { ActivityCounter } from "../../service/activity/activity-counter.ts";
 import { prefixOfRequest } from "../../service/activity/metered-request.ts";
 import type { RequestGroup } from "../../service/request-meter.ts";
+import type { SlowFacts } from "../../wire/reports/activity-report.ts";
+import { slashByte } from "../../wire/reports/usage-page.ts";
 
 /** One stage of handling a request, such as "log sync", and the time at which it ended, in monotonic ms. */
 type Stage = readonly [name: string, endMs: number];

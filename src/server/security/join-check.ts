@@ -1,10 +1,10 @@
 import { adminCalls } from "../../api/admin-calls.ts";
-import { statusNumber } from "../../kv/result-status.ts";
 import type { ConnectionInfo } from "../../protocols/native/connection-info.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { type Frame, frameKind } from "../../rpc/frame.ts";
 import { encodeRefusal } from "../../rpc/reply.ts";
 import { decodeRequestHead } from "../../rpc/request.ts";
+import { statusNumber } from "../../wire/result-status.ts";
 import type { ServerSecurity } from "./server-security.ts";
 
 /**

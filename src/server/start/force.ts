@@ -4,7 +4,6 @@ import { type Address, formatAddress, formatAddresses, parseAddress } from "../.
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { sleep } from "../../env/tasks/waits.ts";
-import { supportedLevel } from "../../kv/feature-level.ts";
 import { isCorruption } from "../../lib/corrupt-file.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
 import { isForceSpent, settleSwap, swapNodes } from "../../offline/forced-swap.ts";
@@ -21,6 +20,7 @@ import {
   writeIdentity,
 } from "../../replica/datadir/identity.ts";
 import { ownProfile, peerAddressIn, sharesPeerUrl } from "../../replica/members/profile.ts";
+import { supportedLevel } from "../../wire/feature-level.ts";
 import type { KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";
 import { buildForcedNode, type ForcedNode, type Forcing as NodeForcing, soleOrigin } from "./forced-node.ts";

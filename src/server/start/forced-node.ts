@@ -10,7 +10,6 @@ import { type SavedRow, savedRowOf } from "../../backup/state-row.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { runInSlices } from "../../env/in-slices.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { stateRetention } from "../../kv/history/state-retention.ts";
 import { userKey, userKeysEnd } from "../../kv/keys.ts";
 import { readMeta } from "../../kv/meta.ts";
@@ -36,6 +35,7 @@ import {
 import { newId } from "../../replica/datadir/ids.ts";
 import { membersOf } from "../../replica/members/members.ts";
 import { ownProfile } from "../../replica/members/profile.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import type { StartProgress } from "./start-progress.ts";
 
 export interface ForcedNode {

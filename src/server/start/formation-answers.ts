@@ -2,12 +2,12 @@
 
 import { formatAddress } from "../../address/address.ts";
 import type { ListedServer } from "../../config/config.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Identity } from "../../replica/datadir/identity.ts";
 import type { Members } from "../../replica/members/members.ts";
 import { type Profile, peerPlacesOf, titleOf } from "../../replica/members/profile.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import {
   type FormReplies,
   type FormReply,

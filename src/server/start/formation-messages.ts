@@ -11,13 +11,14 @@
  * - `prepare` is 1 when the request proposes a cluster. Otherwise it is 0, and the fields in brackets are absent.
  * - The other fields are explained at FormReply. Only the reply can grow: 0.7.0 refuses a longer request.
  */
-import type { FeatureLevel } from "../../kv/feature-level.ts";
+
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { FormationState } from "../../replica/datadir/identity.ts";
 import { type Members, readMembers, writeMembers } from "../../replica/members/members.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { type Frame, frameKind } from "../../rpc/frame.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 
 export interface FormRequest {
   readonly place: number;

@@ -4,7 +4,6 @@ import { type ListedServer, peerAddressOf, type ServerConfig } from "../../confi
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { addAgain, advice, type Dialect, joined, worded } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
@@ -17,6 +16,7 @@ import { type Profile, profileOf } from "../../replica/members/profile.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 import { makeHello, noId } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import {
   differenceOfDirectories,
   disagreementWith,

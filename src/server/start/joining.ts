@@ -4,7 +4,6 @@ import type { Failure } from "../../api/call-reply.ts";
 import type { Join, Rejoin } from "../../api/calls/members.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { etcdLines } from "../../lib/advice.ts";
 import { KvraftError, NodeRemoved } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -13,6 +12,7 @@ import { ClientEnd } from "../../rpc/client-end.ts";
 import { type SecuredDialer, withCredentials } from "../../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import { JoinErrors } from "./join-errors.ts";
 
 export interface JoiningOptions {

@@ -7,7 +7,6 @@ import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { membershipSettingsOf } from "../../config/defaults.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Env } from "../../env/env.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { isCorruption, isLoss } from "../../lib/corrupt-file.ts";
@@ -31,6 +30,7 @@ import {
 import { ForeignDials } from "../../replica/peers/foreign-dials.ts";
 import { type Hello, noId } from "../../rpc/hello.ts";
 import type { StandbySource } from "../../standby/source.ts";
+import type { FeatureLevel } from "../../wire/feature-level.ts";
 import type { Node, NodeOptions } from "../node.ts";
 import { Formation, type FormationOptions, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";

@@ -1,6 +1,5 @@
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
-import { supportedLevel } from "../../kv/feature-level.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { openImportProbes } from "../../protocols/etcd/import-probes.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -8,6 +7,7 @@ import { frameKind } from "../../rpc/frame.ts";
 import { noId } from "../../rpc/hello.ts";
 import { refuse } from "../../rpc/listener.ts";
 import { method } from "../../rpc/method.ts";
+import { supportedLevel } from "../../wire/feature-level.ts";
 import type { ReadFile } from "../security/cluster-key-files.ts";
 import { ServerSecurity } from "../security/server-security.ts";
 import { ServerPorts } from "../server-ports.ts";

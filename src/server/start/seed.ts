@@ -4,14 +4,11 @@ import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";
 import { Scope } from "../../env/tasks/scope.ts";
-import { standbyLevel } from "../../kv/feature-level.ts";
 import { eventPrefix, leasePrefix, usersPrefix } from "../../kv/keys.ts";
 import { decodeLeaseTimes, encodeLeaseTimes, noDeadlineMs } from "../../kv/lease/lease-rows.ts";
 import { encodeMeta, readMeta } from "../../kv/meta.ts";
 import { noProgress } from "../../kv/standby/progress.ts";
-import { plainPrimary } from "../../kv/standby/role-record.ts";
 import { noBackupRecord } from "../../kv/stored-backup-record.ts";
-import { decodeUserRow } from "../../kv/users/user-rows.ts";
 import { decodeRows, writeRow } from "../../leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord } from "../../leveldb/record.ts";
 import { type Bytes, copyBytes, equalBytes } from "../../lib/bytes.ts";
@@ -34,6 +31,9 @@ import {
 } from "../../standby/source.ts";
 import { SpooledFeed } from "../../standby/spooled-feed.ts";
 import { ownCluster } from "../../standby/standby.ts";
+import { standbyLevel } from "../../wire/feature-level.ts";
+import { plainPrimary } from "../../wire/standby/role-record.ts";
+import { decodeUserRow } from "../../wire/users/user-rows.ts";
 import { seedChecksum } from "./formation-answers.ts";
 import { startProgress } from "./start-progress.ts";
 

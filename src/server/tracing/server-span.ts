@@ -1,8 +1,8 @@
 import { type Span, SpanStatusCode } from "@opentelemetry/api";
-import type { Login } from "../../kv/users/login.ts";
 import { grpcCodeNames } from "../../service/call-counts.ts";
 import type { CallSpan } from "../../service/port-host.ts";
 import type { Services } from "../../service/services.ts";
+import type { Login } from "../../wire/users/login.ts";
 
 /** The codes as gRPC's specification spells them, such as DEADLINE_EXCEEDED. */
 const grpcStatuses = grpcCodeNames.map((name) =>

@@ -1,7 +1,7 @@
 import { hasOpenPeerPort } from "../../config/exposure.ts";
-import type { LogCommand } from "../../kv/command.ts";
-import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { LogCommand } from "../../wire/log-command.ts";
+import { clusterLogin, type Login } from "../../wire/users/login.ts";
 import type { Problem } from "../command-limits.ts";
 import { interimLogin, securingProblemOf } from "./key-holder.ts";
 

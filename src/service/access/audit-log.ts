@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Append } from "../../env/disk/appended-file.ts";
 import type { UsersListener } from "../../kv/state.ts";
-import { boundBytesMax } from "../../kv/state-limits.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
+import { boundBytesMax } from "../../wire/state-limits.ts";
 import { auditBacklogMax, auditedRefusalsMax } from "./access-limits.ts";
 import { describeKeys } from "./missing-right.ts";
 

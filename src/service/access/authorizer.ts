@@ -1,9 +1,9 @@
-import { type Author, nobody } from "../../kv/command-head.ts";
 import { adminRights, noRights } from "../../kv/users/granted-rights.ts";
-import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import { isPermitted, type Request, type Rights } from "../../kv/users/permissions.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { urlAdvice } from "../../lib/advice.ts";
+import { type Author, nobody } from "../../wire/command-head.ts";
+import { clusterLogin, type Login } from "../../wire/users/login.ts";
 import type { CallerIdentity } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { AuditLog } from "./audit-log.ts";

@@ -1,8 +1,9 @@
 /** On a secure server, whoever proves the cluster key is an administrator. */
-import { clusterLogin, type Login } from "../../kv/users/login.ts";
-import { adminRole, type UserChange } from "../../kv/users/user-change.ts";
-import type { StoredUser } from "../../kv/users/user-rows.ts";
+
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
+import { clusterLogin, type Login } from "../../wire/users/login.ts";
+import { adminRole, type UserChange } from "../../wire/users/user-change.ts";
+import type { StoredUser } from "../../wire/users/user-rows.ts";
 
 /** The user whom the history and the audit log name for the key's holder. */
 export const keyHolderName = "cluster-key";

@@ -1,13 +1,13 @@
 import type { Credential, Grant, OwnPassword, UsersView } from "../../api/calls/users.ts";
 import { ServiceError } from "../../api/service-error.ts";
-import { checkedRotationLevel, type FeatureLevel } from "../../kv/feature-level.ts";
-import type { Login } from "../../kv/users/login.ts";
 import { isPermitted } from "../../kv/users/permissions.ts";
-import type { UserChange } from "../../kv/users/user-change.ts";
-import type { StoredUser } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { abridged } from "../../lib/text.ts";
 import type { ClusterTime } from "../../replica/cluster-time.ts";
+import { checkedRotationLevel, type FeatureLevel } from "../../wire/feature-level.ts";
+import type { Login } from "../../wire/users/login.ts";
+import type { UserChange } from "../../wire/users/user-change.ts";
+import type { StoredUser } from "../../wire/users/user-rows.ts";
 import type { CallerIdentity, ClientConnection } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { RequestProcessor } from "../request-processor.ts";

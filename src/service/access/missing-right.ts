@@ -1,7 +1,7 @@
-import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { isPermitted, type Request, type Rights } from "../../kv/users/permissions.ts";
 import { type Bytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 import { startOfBytes } from "../../lib/text.ts";
+import { type KeyRange, rangeOfPrefix } from "../../wire/key-range.ts";
 
 /** A "permission denied" message shows at most this many bytes of a key, so that the message fits into the error reply. */
 const shownBytesMax = 100;

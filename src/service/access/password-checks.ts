@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/clock.ts";
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Passwords } from "../../env/crypto/passwords.ts";
-import type { StoredPassword, StoredUser } from "../../kv/users/user-rows.ts";
 import { type Bytes, toHex, toUtf8 } from "../../lib/bytes.ts";
+import type { StoredPassword, StoredUser } from "../../wire/users/user-rows.ts";
 import type { Problem } from "../command-limits.ts";
 import { addressHashesMax, followingLoginsMax } from "./access-limits.ts";
 import { HashQueue } from "./hash-queue.ts";

@@ -1,4 +1,4 @@
-import { clusterLogin } from "../../kv/users/login.ts";
+import { clusterLogin } from "../../wire/users/login.ts";
 import { type IndexRead, ownSource } from "../caller.ts";
 
 /**

@@ -5,10 +5,10 @@
  *     claims := principal u32, userGeneration u32, expiresMs u53
  */
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
-import type { Login } from "../../kv/users/login.ts";
-import type { SigningKey } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
+import type { Login } from "../../wire/users/login.ts";
+import type { SigningKey } from "../../wire/users/user-rows.ts";
 
 const claimsBytes = 16;
 

@@ -1,9 +1,9 @@
 import type { UsersView } from "../../api/calls/users.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
-import { adminRole } from "../../kv/users/user-change.ts";
-import type { StoredRole, StoredUser } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { toHex } from "../../lib/bytes.ts";
+import { adminRole } from "../../wire/users/user-change.ts";
+import type { StoredRole, StoredUser } from "../../wire/users/user-rows.ts";
 
 const builtIn: StoredRole = {
   kind: "role",

@@ -1,16 +1,16 @@
 import type { Clock } from "../../env/clock.ts";
-import type { KeyRange } from "../../kv/key-range.ts";
+import { type Bytes, emptyBytes, toHex, toUtf8 } from "../../lib/bytes.ts";
+import { defaultKeySeparators, keySeparatorOf } from "../../lib/key-separators.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
 import {
   countedNameBytesMax,
   loadStepMs,
   type MemberLoad,
   type RequestSender,
   slowRequestsMax,
-} from "../../kv/reports/activity-report.ts";
-import { slashByte } from "../../kv/reports/usage-page.ts";
-import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
-import { type Bytes, emptyBytes, toHex, toUtf8 } from "../../lib/bytes.ts";
-import { defaultKeySeparators, keySeparatorOf } from "../../lib/key-separators.ts";
+} from "../../wire/reports/activity-report.ts";
+import { slashByte } from "../../wire/reports/usage-page.ts";
+import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 import { HeavyHitters, hashStart, mixHigh, mixLow, operationsIn, Tally } from "./heavy-hitters.ts";
 import { LoadHistory, type LoadStep, notableRows } from "./load-history.ts";
 import {

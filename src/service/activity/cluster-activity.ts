@@ -1,15 +1,15 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import { singleFlight } from "../../env/tasks/single-flight.ts";
+import { messageOf } from "../../lib/error.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Replica } from "../../replica/replica.ts";
 import {
   type ClusterLoad,
   type CountedMember,
   type LoadRow,
   type MemberLoad,
   slowRequestsMax,
-} from "../../kv/reports/activity-report.ts";
-import { messageOf } from "../../lib/error.ts";
-import type { NodeId } from "../../raft/types.ts";
-import type { Replica } from "../../replica/replica.ts";
+} from "../../wire/reports/activity-report.ts";
 import type { Watches } from "../watch/watches.ts";
 import type { ActivityCounter } from "./activity-counter.ts";
 import { operationsIn } from "./heavy-hitters.ts";

@@ -1,5 +1,5 @@
-import { countedNameBytesMax, type LoadCounts } from "../../kv/reports/activity-report.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
+import { countedNameBytesMax, type LoadCounts } from "../../wire/reports/activity-report.ts";
 
 const rowsMax = 256;
 /** A full table keeps at most so many rows for their operations, and as many for their bytes. */

@@ -5,7 +5,7 @@ import {
   loadMeasures,
   loadSteps,
   loadTables,
-} from "../../kv/reports/activity-report.ts";
+} from "../../wire/reports/activity-report.ts";
 import { operationsIn, Tally } from "./heavy-hitters.ts";
 
 /** The counts of a few seconds, by name. */

@@ -1,11 +1,11 @@
 import type { Socket } from "../../env/net/net.ts";
-import type { KeyRange } from "../../kv/key-range.ts";
-import { countedNameBytesMax, type RequestSender } from "../../kv/reports/activity-report.ts";
-import type { Login } from "../../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { keySeparatorOf } from "../../lib/key-separators.ts";
 import { abridged } from "../../lib/text.ts";
+import type { KeyRange } from "../../wire/key-range.ts";
+import { countedNameBytesMax, type RequestSender } from "../../wire/reports/activity-report.ts";
+import type { Login } from "../../wire/users/login.ts";
 
 export interface MeteredSender {
   readonly protocol: string;

@@ -1,10 +1,10 @@
 import { ServiceError } from "../../api/service-error.ts";
 import { DiskWaits } from "../../kv/disk-waits.ts";
-import type { UsagePage, UsageRequest } from "../../kv/reports/usage-page.ts";
 import { UsageWalk } from "../../kv/reports/usage-walk.ts";
 import { type Bytes, equalBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { UsagePage, UsageRequest } from "../../wire/reports/usage-page.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 import type { AsyncCaller } from "../attempts.ts";
 import type { KeyValues } from "../key-values.ts";

@@ -1,4 +1,4 @@
-import type { WatchHolder } from "../../kv/reports/activity-report.ts";
+import type { WatchHolder } from "../../wire/reports/activity-report.ts";
 
 const holdersMax = 10;
 

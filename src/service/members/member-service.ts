@@ -2,9 +2,9 @@ import type { ApprovalAnswer, ChangeMembers, Join, JoinAnswer, Rejoin } from "..
 import type { MemberReport } from "../../api/member-report.ts";
 import type { Sent } from "../../api/shape.ts";
 import type { FollowerStatus } from "../../api/status.ts";
-import { clusterLogin } from "../../kv/users/login.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
+import { clusterLogin } from "../../wire/users/login.ts";
 import { ownSource } from "../caller.ts";
 import { memberWaitersMax } from "../service-limits.ts";
 import { ConfigurationChanges } from "./configuration-changes.ts";

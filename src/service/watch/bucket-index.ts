@@ -1,5 +1,5 @@
-import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfPrefix } from "../../wire/key-range.ts";
 import { Bucket } from "./watcher.ts";
 
 /**

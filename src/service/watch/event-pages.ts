@@ -1,13 +1,13 @@
 import type { Clock } from "../../env/clock.ts";
 import { shareMs, TimeShare } from "../../env/scheduler.ts";
-import type { RowPlace } from "../../kv/history/event-row.ts";
-import type { EventPage, PageEvent, Selection } from "../../kv/history/watch-messages.ts";
-import { isInRange } from "../../kv/key-range.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { advice } from "../../lib/advice.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { RowPlace } from "../../wire/history/event.ts";
+import type { EventPage, PageEvent, Selection } from "../../wire/history/watch-messages.ts";
+import { isInRange } from "../../wire/key-range.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
 import { LastRecords } from "./last-records.ts";
 import { indexOfRevision, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";

@@ -1,5 +1,5 @@
-import type { RowPlace } from "../../kv/history/event-row.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
+import type { RowPlace } from "../../wire/history/event.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import { keptEvent } from "./recent-events.ts";
 import { objectBytes, timeScaleMax, windowBytes } from "./watch-limits.ts";

@@ -1,5 +1,5 @@
-import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
 import { objectBytes } from "./watch-limits.ts";
 
 const bytesMax = 4 * 1024 * 1024;

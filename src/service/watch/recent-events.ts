@@ -1,6 +1,6 @@
-import type { EventKind } from "../../kv/history/event-row.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import type { EventKind } from "../../wire/history/event.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
 import { objectBytes, recentBytesMax } from "./watch-limits.ts";
 import type { Bucket, KeptEvent } from "./watcher.ts";
 

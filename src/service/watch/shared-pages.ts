@@ -1,5 +1,5 @@
-import type { Selection } from "../../kv/history/watch-messages.ts";
 import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
+import type { Selection } from "../../wire/history/watch-messages.ts";
 import { objectBytes, sharedMs, sharedPageBytesMax } from "./watch-limits.ts";
 import type { Position, Watcher, WatchPage } from "./watcher.ts";
 

@@ -1,10 +1,10 @@
-import type { EventKind } from "../../kv/history/event-row.ts";
-import type { EventPage, Selection } from "../../kv/history/watch-messages.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
-import type { Status } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
+import type { EventKind } from "../../wire/history/event.ts";
+import type { EventPage, Selection } from "../../wire/history/watch-messages.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
+import type { Status } from "../../wire/result-status.ts";
 import type { MeteredSender } from "../activity/metered-request.ts";
 import type { CallerIdentity, RefusalFacts } from "../caller.ts";
 import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";

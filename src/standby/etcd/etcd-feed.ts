@@ -2,9 +2,9 @@ import type { FeedStart } from "../../api/calls/feed.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import { Wakeup } from "../../env/tasks/wakeup.ts";
-import type { StateChange } from "../../kv/history/state-change.ts";
-import type { SourcePosition } from "../../kv/standby/progress.ts";
 import { Queue } from "../../lib/queue.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
+import type { SourcePosition } from "../../wire/standby/source-position.ts";
 import {
   type FeedBatch,
   type FeedReader,

@@ -1,8 +1,9 @@
 /** What etcd's API reveals about its users. The password hashes are available only in a snapshot. */
-import type { PlainRow } from "../../kv/history/state-change.ts";
-import { encodeUserRow, keyOfUserRow, type UserRow, type UsersMeta } from "../../kv/users/user-rows.ts";
+
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import type { PlainRow } from "../../wire/history/state-change.ts";
+import { encodeUserRow, keyOfUserRow, type UserRow, type UsersMeta } from "../../wire/users/user-rows.ts";
 import { clusterMinorOf } from "./cluster-version.ts";
 import { firstKey, revisionOf } from "./etcd-members.ts";
 import { answerMsMax, type MemberLink, RemoteError } from "./member-link.ts";

@@ -1,5 +1,5 @@
 import type { FeedStart } from "../../api/calls/feed.ts";
-import type { StateChange } from "../../kv/history/state-change.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
 import { divergence } from "../source.ts";
 import type { RevisionStreams, StreamStart } from "./catch-up/catch-up.ts";
 import type { EtcdMembers } from "./etcd-members.ts";

@@ -1,5 +1,5 @@
 import { idOf, leaseOf, shortenedTtlWarning, ttlMsOf } from "../../etcd-format/translation.ts";
-import type { StateChange } from "../../kv/history/state-change.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
 import type { FeedReader } from "../source.ts";
 import { counted, type MemberLink } from "./member-link.ts";
 

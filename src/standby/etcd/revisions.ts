@@ -5,11 +5,11 @@ import { decode } from "../../etcd-format/wire/decode.ts";
 import { wireType } from "../../etcd-format/wire/layouts.ts";
 import type { Message } from "../../etcd-format/wire/messages.ts";
 import { messages } from "../../etcd-format/wire/schema.ts";
-import type { StateChange } from "../../kv/history/state-change.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, compareBytes, keyAsMapKey, toUtf8 } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
+import type { KeyRecord } from "../../wire/key-record.ts";
 import { counted } from "./member-link.ts";
 
 export type KeyChange = Extract<StateChange, { readonly kind: "put" | "delete" }>;

@@ -1,4 +1,4 @@
-import type { StateChange } from "../../kv/history/state-change.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
 import { type FeedReader, SourceError } from "../source.ts";
 import { type EtcdMembers, newestRevision } from "./etcd-members.ts";
 import { compactRevisionOf, type EtcdState, stateOf } from "./etcd-state.ts";

@@ -1,6 +1,6 @@
 import type { FeedStart } from "../../api/calls/feed.ts";
-import type { StateChange } from "../../kv/history/state-change.ts";
-import type { UserRow } from "../../kv/users/user-rows.ts";
+import type { StateChange } from "../../wire/history/state-change.ts";
+import type { UserRow } from "../../wire/users/user-rows.ts";
 import { type FeedReader, SourceError } from "../source.ts";
 import {
   mergeUsers,

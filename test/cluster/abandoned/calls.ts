@@ -1,6 +1,6 @@
 /** One use of each public call of the client. The test finds the calls in the client's classes, and misses none here. */
 import { compare, operations } from "../../../src/client/kv-client.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 
 export interface Use {
   /** Makes the object that has the method. Default: the client. */

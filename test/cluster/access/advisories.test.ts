@@ -1,5 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { KVError } from "../../../src/client/kv-error.ts";
+import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { method, methodName } from "../../../src/rpc/method.ts";
+import { isForwarded, isStale, mayForward } from "../../../src/rpc/request.ts";
 import {
   compactCommand,
   decodeCommand,
@@ -7,13 +10,10 @@ import {
   joinedRenewCommand,
   renewCommand,
   usersCommand,
-} from "../../../src/kv/command.ts";
-import { leaseKeysRead, leasesRead } from "../../../src/kv/lease/lease-read.ts";
-import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import { clusterLogin } from "../../../src/kv/users/login.ts";
-import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { method, methodName } from "../../../src/rpc/method.ts";
-import { isForwarded, isStale, mayForward } from "../../../src/rpc/request.ts";
+} from "../../../src/wire/command.ts";
+import { leaseKeysRead, leasesRead } from "../../../src/wire/lease/lease-read.ts";
+import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
+import { clusterLogin } from "../../../src/wire/users/login.ts";
 import { encoded } from "../../faults/fuzz/values.ts";
 import type { RawClient } from "../service/raw-client.ts";
 import { commandOf, passwordOf, prefix, put, range, transactionOf, UsersStage } from "./users-stage.ts";

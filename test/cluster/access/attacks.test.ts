@@ -2,13 +2,13 @@
 
 import { expect, test } from "bun:test";
 import { adminCalls } from "../../../src/api/admin-calls.ts";
-import { usersCommand } from "../../../src/kv/command.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale } from "../../../src/rpc/request.ts";
+import { usersCommand } from "../../../src/wire/command.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/wire/range-read.ts";
 import { prefix, put, UsersStage } from "./users-stage.ts";
 
 test("a name that is not UTF-8 does not reach the log, where it would stop every node", async () => {

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { decodeKeyRecord } from "../../../src/kv/key-record.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward, withLife } from "../../../src/rpc/request.ts";
+import { decodeKeyRecord } from "../../../src/wire/key-record.ts";
 import { quickHash } from "../../support/simulated/quick-passwords.ts";
 import { commandOf } from "../../support/state/timed-replica.ts";
 import { passwordOf, prefix, put, UsersStage } from "./users-stage.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { usersCommand } from "../../../src/kv/command.ts";
-import { writeHead } from "../../../src/kv/command-head.ts";
-import { wideLevel } from "../../../src/kv/feature-level.ts";
-import { readerLeasesMax } from "../../../src/kv/state-limits.ts";
+import { usersCommand } from "../../../src/wire/command.ts";
+import { writeHead } from "../../../src/wire/command-head.ts";
+import { wideLevel } from "../../../src/wire/feature-level.ts";
+import { readerLeasesMax } from "../../../src/wire/state-limits.ts";
 import { quickHash } from "../../support/simulated/quick-passwords.ts";
 import { commandOf, grant, leaseId, TimedReplica } from "../../support/state/timed-replica.ts";
 import { prefix, transactionOf, UsersStage } from "./users-stage.ts";

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { renewCommand, usersCommand } from "../../../src/kv/command.ts";
 import { signingKeysKey } from "../../../src/kv/keys.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale, mayForward } from "../../../src/rpc/request.ts";
 import { tokenLifeMs } from "../../../src/service/access/access-limits.ts";
+import { renewCommand, usersCommand } from "../../../src/wire/command.ts";
 import { quickHash } from "../../support/simulated/quick-passwords.ts";
 import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 import { commandOf, passwordOf, prefix, put, UsersStage } from "./users-stage.ts";

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { argon2 } from "../../../src/env/crypto/passwords.ts";
-import { checkCommand, usersCommand } from "../../../src/kv/command.ts";
-import type { StoredUser } from "../../../src/kv/users/user-rows.ts";
 import {
   addressFailuresMax,
   addressHashesMax,
   hashesMax,
 } from "../../../src/service/access/access-limits.ts";
 import { PasswordChecks } from "../../../src/service/access/password-checks.ts";
+import { checkCommand, usersCommand } from "../../../src/wire/command.ts";
+import type { StoredUser } from "../../../src/wire/users/user-rows.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 import { quickHash, quickPasswords } from "../../support/simulated/quick-passwords.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { usersCommand } from "../../../src/kv/command.ts";
-import { passwordsLevel } from "../../../src/kv/feature-level.ts";
-import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../../src/kv/users/user-rows.ts";
 import { checkChange } from "../../../src/standby/admission.ts";
+import { usersCommand } from "../../../src/wire/command.ts";
+import { passwordsLevel } from "../../../src/wire/feature-level.ts";
+import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../../src/wire/users/user-rows.ts";
 import { quickHash } from "../../support/simulated/quick-passwords.ts";
 import { errorOf } from "../coordination/stage.ts";
 import { alice, root, withUsers } from "./client-stage.ts";

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { leaseKeysRead, leasesRead } from "../../../src/kv/lease/lease-read.ts";
-import { queryOf } from "../../../src/kv/query.ts";
-import type { RangeRead } from "../../../src/kv/range-read.ts";
-import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { allKeys, isPermitted, type Request } from "../../../src/kv/users/permissions.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { leaseKeysRead, leasesRead } from "../../../src/wire/lease/lease-read.ts";
+import { queryOf } from "../../../src/wire/query.ts";
+import type { RangeRead } from "../../../src/wire/range-read.ts";
+import type { Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { prefix, put, transactionOf } from "./users-stage.ts";
 
 // Generates the table in the manual: it notes what `isPermitted` asks about an example of each request. The types

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import type { Env } from "../../../src/env/env.ts";
-import { usersCommand } from "../../../src/kv/command.ts";
-import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { names } from "../../../src/offline/layout.ts";
 import { writeResetMark } from "../../../src/offline/reset-mark.ts";
 import { ownSource } from "../../../src/service/caller.ts";
+import { usersCommand } from "../../../src/wire/command.ts";
+import { clusterLogin } from "../../../src/wire/users/login.ts";
 import { UsersStage } from "./users-stage.ts";
 
 const path = `data/${names.authReset}`;

@@ -2,8 +2,8 @@
 import { deepStrictEqual, ok, rejects } from "node:assert";
 import { Prng } from "../../../src/env/prng.ts";
 import { keyOfRow, rowCovers } from "../../../src/kv/expiry/expiry-index.ts";
-import { expiryPrefix } from "../../../src/kv/keys.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
+import { expiryPrefix } from "../../../src/wire/expiry-row.ts";
 import { Site } from "./site.ts";
 
 class Model {

@@ -6,9 +6,9 @@ import { forkSidesOf } from "../../../src/backup/chain/forks.ts";
 import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
 import { Lineage } from "../../../src/backup/chain/lineage.ts";
 import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
-import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeStateChange } from "../../../src/wire/history/change-codec.ts";
 import { cleanUp } from "../../support/state/directories.ts";
 import { checkMs, Site } from "./site.ts";
 

@@ -1,11 +1,11 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { minSupportedLevel, supportedLevel } from "../../../src/kv/feature-level.ts";
 import { fromHex } from "../../../src/lib/bytes.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { encodeRequestHead, isForwarded, isStale, mayForward } from "../../../src/rpc/request.ts";
 import { Node } from "../../../src/server/node.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
+import { minSupportedLevel, supportedLevel } from "../../../src/wire/feature-level.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { UsersStage } from "../access/users-stage.ts";
 import { expectRecorded, hexOfText, jsonIn, partsOf } from "./recorded.ts";

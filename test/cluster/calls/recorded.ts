@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
 import { join } from "node:path";
-import { isDecided, statusOf } from "../../../src/kv/result-status.ts";
 import { type Bytes, fromUtf8, toHex } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { decodeAnswerHead, decodeRefusal } from "../../../src/rpc/reply.ts";
+import { isDecided, statusOf } from "../../../src/wire/result-status.ts";
 
 /** Compares `lines` with a file of this directory. `UPDATE=1` rewrites the file. */
 export async function expectRecorded(name: string, lines: readonly string[]): Promise<void> {

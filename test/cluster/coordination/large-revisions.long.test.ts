@@ -1,12 +1,12 @@
 import { expect, spyOn, test } from "bun:test";
 import { operations } from "../../../src/client/kv-client.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { isStale } from "../../../src/rpc/request.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { decodeLeasePage, leasesRead } from "../../../src/wire/lease/lease-read.ts";
 import { World } from "../../support/simulated/world.ts";
 import { commandOf } from "../../support/state/timed-replica.ts";
 import { RawClient } from "../service/raw-client.ts";

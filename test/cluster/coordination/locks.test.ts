@@ -10,7 +10,7 @@ import {
 } from "../../../src/client/kv-client.ts";
 import { withLockCondition } from "../../../src/client/lock/while-held.ts";
 import { CompoundWrites, readRevision } from "../../../src/client/writes/compound-writes.ts";
-import { leaseKeysMax } from "../../../src/kv/state-limits.ts";
+import { leaseKeysMax } from "../../../src/wire/state-limits.ts";
 import { World } from "../../support/simulated/world.ts";
 import { aborted, errorOf, onStage } from "./stage.ts";
 

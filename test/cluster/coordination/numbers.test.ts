@@ -2,7 +2,7 @@
 // library and on the command line.
 import { describe, expect, test } from "bun:test";
 import { compare, operations } from "../../../src/client/kv-client.ts";
-import { minSupportedLevel } from "../../../src/kv/feature-level.ts";
+import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
 import { World } from "../../support/simulated/world.ts";
 import { shellOf } from "./shell.ts";
 import { errorOf, onStage } from "./stage.ts";

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { compare, operations } from "../../../src/client/kv-client.ts";
 import { defaultHistory } from "../../../src/config/defaults.ts";
-import { transactionCommand } from "../../../src/kv/command.ts";
-import { leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { commandBytesMax } from "../../../src/replica/replica-limits.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
 import { OverdueKeys } from "../../../src/service/overdue-keys.ts";
+import { transactionCommand } from "../../../src/wire/command.ts";
+import { leasesRead } from "../../../src/wire/lease/lease-read.ts";
 import { metric } from "../../support/simulated/scrape.ts";
 import { World } from "../../support/simulated/world.ts";
 import { commandOf, grant, leaseId } from "../../support/state/timed-replica.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { operations } from "../../../src/client/kv-client.ts";
-import { ttlMsMax } from "../../../src/kv/state-limits.ts";
+import { ttlMsMax } from "../../../src/wire/state-limits.ts";
 import { errorOf, onStage } from "./stage.ts";
 
 test(

@@ -2,16 +2,16 @@
 import { expect, test } from "bun:test";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
+import { method } from "../../../src/rpc/method.ts";
+import { mayForward } from "../../../src/rpc/request.ts";
+import { ownSource } from "../../../src/service/caller.ts";
 import {
   firstReleaseOf,
   minSupportedLevel,
   supportedLevel,
   testLevel,
-} from "../../../src/kv/feature-level.ts";
-import { clusterLogin } from "../../../src/kv/users/login.ts";
-import { method } from "../../../src/rpc/method.ts";
-import { mayForward } from "../../../src/rpc/request.ts";
-import { ownSource } from "../../../src/service/caller.ts";
+} from "../../../src/wire/feature-level.ts";
+import { clusterLogin } from "../../../src/wire/users/login.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { backupOf, prepare } from "../../support/state/prepared.ts";
 import { RawClient } from "../service/raw-client.ts";

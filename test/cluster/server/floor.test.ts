@@ -5,8 +5,6 @@
 import { expect, test } from "bun:test";
 import { judgeCluster } from "../../../src/api/cluster-health.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { featureLevelCommand } from "../../../src/kv/command.ts";
-import { minSupportedLevel, minSupportedRelease } from "../../../src/kv/feature-level.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { Entry, NodeId } from "../../../src/raft/types.ts";
 import { openDataDirectory } from "../../../src/replica/datadir/data-directory.ts";
@@ -14,6 +12,8 @@ import { encodeMembers, membersOf } from "../../../src/replica/members/members.t
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
+import { featureLevelCommand } from "../../../src/wire/command.ts";
+import { minSupportedLevel, minSupportedRelease } from "../../../src/wire/feature-level.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { bytesOf, commandOf, grant, head, leaseId, put } from "../../support/state/timed-replica.ts";
 import { RawClient } from "../service/raw-client.ts";

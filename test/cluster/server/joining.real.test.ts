@@ -2,12 +2,12 @@ import { expect, test } from "bun:test";
 import { type Address, formatAddress } from "../../../src/address/address.ts";
 import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { statusNumber } from "../../../src/kv/result-status.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";
 import { type Frame, frameKind } from "../../../src/rpc/frame.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
 import { Joining } from "../../../src/server/start/joining.ts";
+import { statusNumber } from "../../../src/wire/result-status.ts";
 import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 import { EchoService } from "../../unit/rpc/echo-service.ts";
 

@@ -3,9 +3,9 @@
  * older server comes in afterwards. Servers that support `testLevel` know one more command, `test`.
  */
 import { expect, test } from "bun:test";
-import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
+import { supportedLevel, testLevel } from "../../../src/wire/feature-level.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { backupOf, prepare } from "../../support/state/prepared.ts";
 import { tryTest } from "./test-command.ts";

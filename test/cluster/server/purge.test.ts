@@ -7,7 +7,7 @@ import {
   type PurgedMember,
   type PurgeReport,
 } from "../../../src/client/kv-client.ts";
-import { minSupportedLevel } from "../../../src/kv/feature-level.ts";
+import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 
 const secret = "hunter2-5f1c0b7e9a3d";

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { defaultEtcd, defaultHistory } from "../../../src/config/defaults.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import { workOf } from "../../../src/service/needs-space.ts";
+import { workOf } from "../../../src/wire/command-facts.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { isReady, metric } from "../../support/simulated/scrape.ts";
 import { World } from "../../support/simulated/world.ts";
 

@@ -2,9 +2,9 @@
 
 import { expect, test } from "bun:test";
 import type { ServerConfig } from "../../../src/config/config.ts";
-import { testLevel } from "../../../src/kv/feature-level.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { ownSource } from "../../../src/service/caller.ts";
+import { testLevel } from "../../../src/wire/feature-level.ts";
 import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 

@@ -1,6 +1,6 @@
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { method } from "../../../src/rpc/method.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
 import type { World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "../service/raw-client.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { serverSettings } from "../../../src/config/settings.ts";
-import { minSupportedLevel, minSupportedRelease } from "../../../src/kv/feature-level.ts";
 import { upgradeReportOf } from "../../../src/server/upgrade-report.ts";
+import { minSupportedLevel, minSupportedRelease } from "../../../src/wire/feature-level.ts";
 
 function newSettingsOf(lines: string): readonly string[] {
   const { config } = parseServerConfig(`servers: ["a:1"]\ndataDir: /no/such/directory\n${lines}`, "a.yml");

@@ -1,10 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { plainResult } from "../../../src/kv/result.ts";
-import { type Status, statusOf } from "../../../src/kv/result-status.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ClientRequests } from "../../../src/protocols/native/client-requests.ts";
@@ -20,6 +16,10 @@ import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { ActivityCounter } from "../../../src/service/activity/activity-counter.ts";
 import { RequestMeter } from "../../../src/service/request-meter.ts";
 import { RequestProcessor } from "../../../src/service/request-processor.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
+import { type Status, statusOf } from "../../../src/wire/result-status.ts";
 import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 

@@ -1,10 +1,10 @@
 import { expect, spyOn, test } from "bun:test";
-import { compactCommand } from "../../../src/kv/command.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ColdRead } from "../../../src/lib/cold-read.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { keptEvent, RecentEvents } from "../../../src/service/watch/recent-events.ts";
 import { recentBytesMax } from "../../../src/service/watch/watch-limits.ts";
+import { compactCommand } from "../../../src/wire/command.ts";
 import { put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 test("values that are read ahead of one that is still on the disk keep to the cache's limit", () => {

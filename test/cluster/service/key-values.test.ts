@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { queryOf } from "../../../src/kv/query.ts";
 import { copyOfRow } from "../../../src/kv/query-sink.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Forwarder } from "../../../src/protocols/native/forwarder.ts";
 import { ownSource } from "../../../src/service/caller.ts";
+import { queryOf } from "../../../src/wire/query.ts";
 import { World } from "../../support/simulated/world.ts";
 
 // Goal: `KeyValues` is all that the adapter of a protocol needs, on any member. So this file knows no frame.

@@ -5,13 +5,13 @@ import { defaultLimitsFor } from "../../../src/config/memory-defaults.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
-import { queryOf } from "../../../src/kv/query.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { answerRange } from "../../../src/protocols/etcd/kv/range.ts";
 import { RowEncoder } from "../../../src/protocols/etcd/kv/row-encoder.ts";
 import { callBytesMax, OutputBudget } from "../../../src/protocols/etcd/output-budget.ts";
 import { Reservation } from "../../../src/rpc/memory/reservation.ts";
 import { ownSource } from "../../../src/service/caller.ts";
+import { queryOf } from "../../../src/wire/query.ts";
 import { World } from "../../support/simulated/world.ts";
 
 const mebibyte = 2 ** 20;

@@ -1,14 +1,14 @@
 import { afterEach, expect, test } from "bun:test";
-import { expireCommand, joinedRenewCommand, renewCommand } from "../../../src/kv/command.ts";
-import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
-import { decodePage } from "../../../src/kv/range-read.ts";
-import { renewalsMax, ttlMsMax } from "../../../src/kv/state-limits.ts";
-import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
+import { expireCommand, joinedRenewCommand, renewCommand } from "../../../src/wire/command.ts";
+import { decodeLeasePage, leasesRead } from "../../../src/wire/lease/lease-read.ts";
+import { decodePage } from "../../../src/wire/range-read.ts";
+import { renewalsMax, ttlMsMax } from "../../../src/wire/state-limits.ts";
+import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import {
   bytesOf,

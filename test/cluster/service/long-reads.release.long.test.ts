@@ -1,7 +1,5 @@
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { operations } from "../../../src/client/kv-client.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { queryOf } from "../../../src/kv/query.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { Store } from "../../../src/leveldb/store.ts";
@@ -10,6 +8,8 @@ import { Driver } from "../../../src/replica/driver.ts";
 import { Expiry } from "../../../src/replica/expiry.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { ReadProcessor } from "../../../src/service/read-processor.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { queryOf } from "../../../src/wire/query.ts";
 import { World } from "../../support/simulated/world.ts";
 import { transactionOf } from "../../support/state/timed-replica.ts";
 

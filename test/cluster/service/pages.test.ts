@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { decodePage, decodeRangeRead, type Page, type RangeRead } from "../../../src/kv/range-read.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale, mayForward } from "../../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import { decodePage, decodeRangeRead, type Page, type RangeRead } from "../../../src/wire/range-read.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "./raw-client.ts";
 

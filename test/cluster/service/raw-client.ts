@@ -1,8 +1,3 @@
-import { encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
-import { encodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
-import { isDecided, type Status, statusOf } from "../../../src/kv/result-status.ts";
 import { type Bytes, emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, type ByteWriter } from "../../../src/lib/codec.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
@@ -10,6 +5,12 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { type AnswerHead, decodeAnswerHead, decodeRefusal } from "../../../src/rpc/reply.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { encodeRangeRead, type RangeRead } from "../../../src/wire/range-read.ts";
+import { isDecided, type Status, statusOf } from "../../../src/wire/result-status.ts";
 import type { Machine, World } from "../../support/simulated/world.ts";
 
 export interface RawReply {

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { bytesOfCommand, sessionlessPut } from "../../../src/kv/command.ts";
 import { plainResult } from "../../../src/kv/result.ts";
-import { returnedBytesMax } from "../../../src/kv/state-limits.ts";
 import { emptyBytes } from "../../../src/lib/bytes.ts";
 import { RecentResults } from "../../../src/service/recent-results.ts";
+import { bytesOfCommand, sessionlessPut } from "../../../src/wire/command.ts";
+import { returnedBytesMax } from "../../../src/wire/state-limits.ts";
 import { eachSeed } from "../../support/seed.ts";
 
 const gone = plainResult("ErrResultGone", 1);

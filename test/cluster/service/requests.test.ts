@@ -1,9 +1,9 @@
 import { expect, spyOn, test } from "bun:test";
-import { bytesOfCommand, sessionlessPut } from "../../../src/kv/command.ts";
-import { withTag } from "../../../src/kv/command-tag.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { method } from "../../../src/rpc/method.ts";
+import { bytesOfCommand, sessionlessPut } from "../../../src/wire/command.ts";
+import { withTag } from "../../../src/wire/command-tag.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "./raw-client.ts";
 
@@ -389,5 +389,5 @@ test("a client cannot send a command with a tag, whose result a member would tak
   await world.stop();
 });
 
-/** The example from the comment in kv/command.ts. */
+/** The example from the comment in wire/command.ts. */
 const putBytes = new Uint8Array([1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0x61, 2, 0x62, 0x63]);

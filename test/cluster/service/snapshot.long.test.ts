@@ -2,7 +2,6 @@ import { expect, test } from "bun:test";
 import { adminCalls } from "../../../src/api/admin-calls.ts";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { defaultLimits } from "../../../src/config/defaults.ts";
-import { statusOf } from "../../../src/kv/result-status.ts";
 import { decodeManifest } from "../../../src/leveldb/manifest.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { ByteReader, type ByteWriter } from "../../../src/lib/codec.ts";
@@ -17,6 +16,7 @@ import {
   snapshotLostMsMax,
 } from "../../../src/service/service-limits.ts";
 import { Snapshots } from "../../../src/service/snapshots.ts";
+import { statusOf } from "../../../src/wire/result-status.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient } from "./raw-client.ts";
 

@@ -1,13 +1,14 @@
 import { expect, test } from "bun:test";
-import { encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { visitedKeysMax } from "../../../src/kv/state-limits.ts";
-import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { visitedKeysMax } from "../../../src/wire/state-limits.ts";
+import type { Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "./raw-client.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import { type Waiter, Waiters } from "../../../src/service/waiters.ts";
+import type { SessionStamp } from "../../../src/wire/command-head.ts";
 import { eachSeed } from "../../support/seed.ts";
 
 function stamp(name: string, sequence: number, bornMs = 1): SessionStamp {

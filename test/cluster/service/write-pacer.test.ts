@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "bun:test";
-import { bytesOfCommand, sessionlessPut } from "../../../src/kv/command.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { WritePacer } from "../../../src/service/write-pacer.ts";
+import { bytesOfCommand, sessionlessPut } from "../../../src/wire/command.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 const large = new Uint8Array(1_000_000);

@@ -8,12 +8,12 @@ import { type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realClientEnv } from "../../../src/env/client-env.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { withCredentials } from "../../../src/rpc/dial-credentials.ts";
 import { type Hello, makeHello, noId } from "../../../src/rpc/hello.ts";
 import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { until } from "../../support/wait.ts";
 

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { restoreIntoDirectory } from "../../../src/offline/restore.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { backupOf } from "../../support/state/prepared.ts";

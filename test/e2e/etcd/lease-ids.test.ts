@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { leaseIdAt } from "../../../src/kv/lease/lease-id.ts";
+import { leaseIdAt } from "../../../src/wire/lease/lease-id.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 

@@ -6,7 +6,7 @@ import { groups } from "../../../src/cli/commands.ts";
 import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
 import { endpointsHelp, exitStatusHelp, flagRows } from "../../../src/cli/help.ts";
 import { everyOption } from "../../../src/config/every-option.ts";
-import { statuses } from "../../../src/kv/result-status.ts";
+import { statuses } from "../../../src/wire/result-status.ts";
 import { settingsReference } from "./setting-pages.ts";
 
 // Goal: the pages of docs/reference say what the code says. `make references` writes them.
@@ -105,7 +105,7 @@ function codesIn(path: string): string[][] {
 }
 
 function errors(): string[] {
-  const ofServers = codesIn("src/kv/result-status.ts");
+  const ofServers = codesIn("src/wire/result-status.ts");
   expect(ofServers.map(([code]) => code).sort()).toEqual(
     statuses
       .slice(1)

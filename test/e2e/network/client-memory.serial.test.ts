@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
 import { bytecodeBinary } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp } from "../../support/processes/processes.ts";

@@ -1,13 +1,13 @@
 import { afterEach, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { clientEndsOf, type KVClient } from "../../../src/client/kv-client.ts";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { statusOf } from "../../../src/kv/result-status.ts";
-import * as limits from "../../../src/kv/state-limits.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import { statusOf } from "../../../src/wire/result-status.ts";
+import * as limits from "../../../src/wire/state-limits.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { isThorough } from "../../support/repetitions.ts";
 import { until } from "../../support/wait.ts";

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import packageJson from "../../../package.json";
-import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
+import { supportedLevel, testLevel } from "../../../src/wire/feature-level.ts";
 import { temporaryDirectory } from "../../support/processes/processes.ts";
 
 const root = resolve(import.meta.dir, "../../..");
@@ -15,7 +15,7 @@ export const keyOfNewKind = "new kind of data";
 
 const edits = {
   "package.json": [`"version": "${packageJson.version}"`, `"version": "${nextVersion}"`],
-  "src/kv/feature-level.ts": [
+  "src/wire/feature-level.ts": [
     `supportedLevel: FeatureLevel = ${supportedLevel};`,
     `supportedLevel: FeatureLevel = ${testLevel};`,
   ],

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { version } from "../../../package.json";
 import type { NodeStatus } from "../../../src/client/kv-client.ts";
-import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
+import { supportedLevel, testLevel } from "../../../src/wire/feature-level.ts";
 import { binary } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp } from "../../support/processes/processes.ts";

@@ -3,7 +3,6 @@
  * connections that end at any byte. The node may close this connection. Another client must get its answers as before.
  */
 import { Prng } from "../../../src/env/prng.ts";
-import { decodeCommand, encodeCommand } from "../../../src/kv/command.ts";
 import { type Bytes, concatBytes, copyBytes, emptyBytes, toHex } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
@@ -16,6 +15,7 @@ import { type Greeting, Listener, type ListenerOwner } from "../../../src/rpc/li
 import { method } from "../../../src/rpc/method.ts";
 import { decodeRequestHead, encodeRequestHead } from "../../../src/rpc/request.ts";
 import { decodeFormRequest, encodeFormRequest } from "../../../src/server/start/formation-messages.ts";
+import { decodeCommand, encodeCommand } from "../../../src/wire/command.ts";
 import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 import { bytesTarget, ensure } from "./fuzzer.ts";
 import { mutate, randomBytes, randomOrMutated } from "./mutate.ts";

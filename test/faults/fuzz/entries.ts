@@ -2,11 +2,17 @@
  * Commands from a leader, valid or mutated. A follower either refuses a command before it enters the log, or can apply it.
  * A stored command that cannot be applied would stop the server at every start.
  */
-import { bytesOfCommand, decodeCommand, featureLevelCommand, usersCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
+
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { checkEntries } from "../../../src/replica/entry-check.ts";
+import {
+  bytesOfCommand,
+  decodeCommand,
+  featureLevelCommand,
+  usersCommand,
+} from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 import { Replica } from "../../support/state/replica.ts";
 import { ensure } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";

@@ -1,11 +1,12 @@
 /** Changes of a source, as a standby applies them. Whatever they are, its state stays one that can be read and loaded. */
-import { featureLevelCommand, followCommand, roleCommand } from "../../../src/kv/command.ts";
-import { standbyLevel } from "../../../src/kv/feature-level.ts";
-import { decodeMirrored, encodeMirrored } from "../../../src/kv/standby/mirrored-changes.ts";
-import { unknownPosition } from "../../../src/kv/standby/progress.ts";
-import { plainPrimary } from "../../../src/kv/standby/role-record.ts";
+
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { featureLevelCommand, followCommand, roleCommand } from "../../../src/wire/command.ts";
+import { standbyLevel } from "../../../src/wire/feature-level.ts";
+import { decodeMirrored, encodeMirrored } from "../../../src/wire/standby/mirrored-changes.ts";
+import { plainPrimary } from "../../../src/wire/standby/role-record.ts";
+import { unknownPosition } from "../../../src/wire/standby/source-position.ts";
 import { Replica } from "../../support/state/replica.ts";
 import { bytesTarget, ensure } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";

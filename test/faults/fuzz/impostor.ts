@@ -4,8 +4,6 @@
  * lead again, and answer a client.
  */
 import type { Prng } from "../../../src/env/prng.ts";
-import { decodeCommand, encodeCommand } from "../../../src/kv/command.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import type { Entry, NodeId, RaftMessage } from "../../../src/raft/types.ts";
@@ -15,6 +13,8 @@ import { FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import { decodeHelloReply, encodeHello, type HelloReply, makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
+import { decodeCommand, encodeCommand } from "../../../src/wire/command.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 import { RawClient } from "../../cluster/service/raw-client.ts";
 import { World } from "../../support/simulated/world.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";

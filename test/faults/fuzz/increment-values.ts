@@ -1,7 +1,7 @@
 import type { Prng } from "../../../src/env/prng.ts";
-import type { StateChange } from "../../../src/kv/history/state-change.ts";
-import { encodeUserRow, keyOfUserRow } from "../../../src/kv/users/user-rows.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import type { StateChange } from "../../../src/wire/history/state-change.ts";
+import { encodeUserRow, keyOfUserRow } from "../../../src/wire/users/user-rows.ts";
 
 export function randomChanges(prng: Prng, after: number, last: number): StateChange[] {
   const [text, id] = [() => toUtf8(`${prng.u32()}`.repeat(prng.int(0, 3))), "00000000000000a1"];

@@ -10,11 +10,11 @@ import {
   packBlock,
 } from "../../../src/backup/chain/increment.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
-import type { StateChange } from "../../../src/kv/history/state-change.ts";
 import { type Bytes, concatBytes, equalBytes } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { encodeStateChange } from "../../../src/wire/history/change-codec.ts";
+import type { StateChange } from "../../../src/wire/history/state-change.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 import { randomChanges } from "./increment-values.ts";
 import { mutate, randomOrMutated } from "./mutate.ts";

@@ -10,23 +10,10 @@ import type { ChangeMembers, NamedMember } from "../../../src/api/calls/members.
 import { userListOf } from "../../../src/client/users/user-list.ts";
 import { readNotice } from "../../../src/client/watch/watch-connection.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { checkCommand, decodeCommand, encodeCommand, usersCommand } from "../../../src/kv/command.ts";
-import { leaseLevel } from "../../../src/kv/feature-level.ts";
-import {
-  decodeEventPage,
-  decodeOrders,
-  encodeEventPage,
-  encodeOrder,
-} from "../../../src/kv/history/watch-messages.ts";
 import { userKey } from "../../../src/kv/keys.ts";
 import { writeLeasePage } from "../../../src/kv/lease/lease-page.ts";
-import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { writePage } from "../../../src/kv/page-writer.ts";
-import { decodePage, decodeRangeRead, encodeRangeRead } from "../../../src/kv/range-read.ts";
-import { isDecided, statuses, statusOf } from "../../../src/kv/result-status.ts";
 import { emptyState } from "../../../src/kv/state.ts";
-import { decodeUserChange } from "../../../src/kv/users/user-change.ts";
-import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../../src/kv/users/user-rows.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord, valueOfRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, concatBytes, copyBytes, emptyBytes } from "../../../src/lib/bytes.ts";
@@ -61,6 +48,19 @@ import {
   encodeFormReply,
   encodeFormRequest,
 } from "../../../src/server/start/formation-messages.ts";
+import { checkCommand, decodeCommand, encodeCommand, usersCommand } from "../../../src/wire/command.ts";
+import { leaseLevel } from "../../../src/wire/feature-level.ts";
+import {
+  decodeEventPage,
+  decodeOrders,
+  encodeEventPage,
+  encodeOrder,
+} from "../../../src/wire/history/watch-messages.ts";
+import { decodeLeasePage, leasesRead } from "../../../src/wire/lease/lease-read.ts";
+import { decodePage, decodeRangeRead, encodeRangeRead } from "../../../src/wire/range-read.ts";
+import { isDecided, statuses, statusOf } from "../../../src/wire/result-status.ts";
+import { decodeUserChange } from "../../../src/wire/users/user-change.ts";
+import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../../src/wire/users/user-rows.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { bytesTarget, ensure, ensureEqual, withinMemory } from "./fuzzer.ts";
 import { randomBytes, randomId, randomNumber, randomOrMutated, randomText } from "./mutate.ts";

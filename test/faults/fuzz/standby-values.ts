@@ -1,7 +1,7 @@
 /** Values that a standby and its source send to each other. Each has the form that its decoder gives. */
 import type { Prng } from "../../../src/env/prng.ts";
-import { decodeMirrored, encodeMirrored } from "../../../src/kv/standby/mirrored-changes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { decodeMirrored, encodeMirrored } from "../../../src/wire/standby/mirrored-changes.ts";
 import { randomChanges } from "./increment-values.ts";
 import { randomBytes, randomId, randomNumber, randomText } from "./mutate.ts";
 

@@ -4,7 +4,6 @@
  */
 
 import type { Prng } from "../../../src/env/prng.ts";
-import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import {
   decodeManifest,
   encodeManifest,
@@ -33,6 +32,7 @@ import { type Bytes, compareBytes, concatBytes, emptyBytes, equalBytes } from ".
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { ByteReader, DecodeError, readU32 } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { hashKey } from "../../../src/lib/key-hash.ts";
 import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { versionIn } from "../../unit/leveldb/rows.ts";

@@ -1,7 +1,7 @@
 import type { Credential, Grant } from "../../../src/api/calls/users.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import type { Permission, UserChange } from "../../../src/kv/users/user-change.ts";
-import type { UserRow } from "../../../src/kv/users/user-rows.ts";
+import type { Permission, UserChange } from "../../../src/wire/users/user-change.ts";
+import type { UserRow } from "../../../src/wire/users/user-rows.ts";
 import { randomBytes, randomId, randomNumber, randomText } from "./mutate.ts";
 
 const hash = `$argon2id$v=19$m=19456,t=2,p=1$${"s".repeat(43)}$${"h".repeat(43)}`;

@@ -1,10 +1,6 @@
 /** Random valid values of all types that have an encoding. */
 
 import type { Prng } from "../../../src/env/prng.ts";
-import type { LogCommand } from "../../../src/kv/command.ts";
-import type { SessionStamp } from "../../../src/kv/command-head.ts";
-import type { RangeRead } from "../../../src/kv/range-read.ts";
-import { commandTimeMsMax, sessionNameBytesMax } from "../../../src/kv/state-limits.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import {
@@ -23,6 +19,10 @@ import { method } from "../../../src/rpc/method.ts";
 import { printable } from "../../../src/rpc/printable.ts";
 import type { Refusal } from "../../../src/rpc/reply.ts";
 import type { FormReply, FormRequest } from "../../../src/server/start/formation-messages.ts";
+import type { SessionStamp } from "../../../src/wire/command-head.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import type { RangeRead } from "../../../src/wire/range-read.ts";
+import { commandTimeMsMax, sessionNameBytesMax } from "../../../src/wire/state-limits.ts";
 import { randomTransaction, randomWideOperation } from "../../unit/kv/random-transaction.ts";
 import { randomBytes, randomId, randomNumber, randomText } from "./mutate.ts";
 import { randomFollow, randomRoleRecord } from "./standby-values.ts";

@@ -1,14 +1,14 @@
 import type { Prng } from "../../../src/env/prng.ts";
-import { eventKinds } from "../../../src/kv/history/event-row.ts";
+import type { Bytes } from "../../../src/lib/bytes.ts";
+import { encodeRefusal } from "../../../src/rpc/reply.ts";
+import { eventKinds } from "../../../src/wire/history/event.ts";
 import {
   type EventPage,
   encodeEventPage,
   noticeType,
   type WatchOrder,
-} from "../../../src/kv/history/watch-messages.ts";
-import { statusNumber } from "../../../src/kv/result-status.ts";
-import type { Bytes } from "../../../src/lib/bytes.ts";
-import { encodeRefusal } from "../../../src/rpc/reply.ts";
+} from "../../../src/wire/history/watch-messages.ts";
+import { statusNumber } from "../../../src/wire/result-status.ts";
 import { randomBytes, randomNumber } from "./mutate.ts";
 import { encoded, randomRefusal } from "./values.ts";
 

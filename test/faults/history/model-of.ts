@@ -1,9 +1,9 @@
-import type { KeyRange } from "../../../src/kv/key-range.ts";
-import type { KeyRecord } from "../../../src/kv/key-record.ts";
-import type { TxnComparison } from "../../../src/kv/transaction/comparison.ts";
-import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import type { OperationResult, TransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
+import type { KeyRange } from "../../../src/wire/key-range.ts";
+import type { KeyRecord } from "../../../src/wire/key-record.ts";
+import type { TxnComparison } from "../../../src/wire/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
+import type { OperationResult, TransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import type {
   ModelAnswer,
   ModelComparison,

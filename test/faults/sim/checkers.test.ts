@@ -1,8 +1,8 @@
 // Goal: the checkers accept rare but correct behaviour, and still refuse the fault beside it.
 import { expect, test } from "bun:test";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
 import { LeaderChangeChecker } from "./leader-change-checker.ts";
 import { LifetimeChecker } from "./lifetime-checker.ts";
 

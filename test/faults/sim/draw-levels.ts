@@ -1,5 +1,5 @@
 import type { Prng } from "../../../src/env/prng.ts";
-import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
+import { supportedLevel, testLevel } from "../../../src/wire/feature-level.ts";
 import type { Incident, Plan } from "./plan.ts";
 
 /**

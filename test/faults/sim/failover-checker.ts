@@ -3,11 +3,12 @@
  * the leader. Only a snapshot, or the end of the write's own member, is an excuse. `StateChecker` finds a write that is
  * applied twice.
  */
-import { tagLevel } from "../../../src/kv/feature-level.ts";
+
 import { assert } from "../../../src/lib/assert.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
 import { Node } from "../../../src/server/node.ts";
 import { RequestProcessor } from "../../../src/service/request-processor.ts";
+import { tagLevel } from "../../../src/wire/feature-level.ts";
 import { wrap } from "./wrap.ts";
 
 const replicas = new WeakMap<RequestProcessor, Replica>();

@@ -1,6 +1,6 @@
-import { decodeCommand } from "../../../src/kv/command.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Entry, RaftMessage, Term } from "../../../src/raft/types.ts";
+import { decodeCommand } from "../../../src/wire/command.ts";
 
 type Heartbeat = Extract<RaftMessage, { kind: "heartbeat" }>;
 

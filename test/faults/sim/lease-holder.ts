@@ -1,9 +1,6 @@
 import type { Address } from "../../../src/address/address.ts";
 import type { LoginOptions } from "../../../src/client/client-options.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { renewCommand } from "../../../src/kv/command.ts";
-import { statusOf } from "../../../src/kv/result-status.ts";
-import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, type ByteWriter } from "../../../src/lib/codec.ts";
@@ -11,6 +8,9 @@ import type { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { decodeAnswerHead } from "../../../src/rpc/reply.ts";
 import { encodeRequestHead, mayForward } from "../../../src/rpc/request.ts";
+import { renewCommand } from "../../../src/wire/command.ts";
+import { statusOf } from "../../../src/wire/result-status.ts";
+import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import {
   bytesOf,
   commandOf,

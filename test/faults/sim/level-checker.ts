@@ -1,7 +1,7 @@
-import { decodeCommand, levelOf, levelOfType } from "../../../src/kv/command.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Entry, Index } from "../../../src/raft/types.ts";
+import { decodeCommand, levelOf, levelOfType } from "../../../src/wire/command.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 
 /** The setting `upgrade.finalizeAfter` of all machines. */
 export const finalizeAfterMs = 1_000;

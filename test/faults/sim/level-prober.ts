@@ -1,11 +1,11 @@
 import type { Prng } from "../../../src/env/prng.ts";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { type Status, statusOf } from "../../../src/kv/result-status.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import type { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import { type Status, statusOf } from "../../../src/wire/result-status.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -1,6 +1,6 @@
 import { ServiceError } from "../../../src/api/service-error.ts";
-import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { ownSource } from "../../../src/service/caller.ts";
+import { clusterLogin } from "../../../src/wire/users/login.ts";
 
 const requester = { source: ownSource, login: clusterLogin, timeoutMs: 2000, isGone: false };
 

@@ -1,10 +1,10 @@
-import type { LogCommand } from "../../../src/kv/command.ts";
-import type { KeyRange } from "../../../src/kv/key-range.ts";
 import type { Result } from "../../../src/kv/result.ts";
-import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import type { UserChange } from "../../../src/kv/users/user-change.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Bytes, fromUtf8 } from "../../../src/lib/bytes.ts";
+import type { KeyRange } from "../../../src/wire/key-range.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import type { Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
+import type { UserChange } from "../../../src/wire/users/user-change.ts";
 import { quickHash } from "../../support/simulated/quick-passwords.ts";
 
 /** All keys of guests begin with this. They sort after all other keys, so a range without an end has only them. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { statusNumber } from "../../../src/kv/result-status.ts";
+import { statusNumber } from "../../../src/wire/result-status.ts";
 import { EventLoop } from "./event-loop.ts";
 import { LevelProber } from "./level-prober.ts";
 import { Timeline } from "./timeline.ts";

@@ -1,7 +1,6 @@
 import { formatAddress } from "../../../src/address/address.ts";
 import type { MemberChange } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { testLevel } from "../../../src/kv/feature-level.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
 import { assert } from "../../../src/lib/assert.ts";
@@ -19,6 +18,7 @@ import type {
 } from "../../../src/raft/types.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
 import type { IndexRead } from "../../../src/service/caller.ts";
+import { testLevel } from "../../../src/wire/feature-level.ts";
 import {
   describeEntry,
   describeId,

@@ -1,15 +1,16 @@
-import { decodeCommand, type LogCommand } from "../../../src/kv/command.ts";
-import { historyLevel } from "../../../src/kv/feature-level.ts";
-import { decodePage } from "../../../src/kv/range-read.ts";
 import type { Result } from "../../../src/kv/result.ts";
-import { isDecided } from "../../../src/kv/result-status.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Bytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { EntryId } from "../../../src/raft/types.ts";
+import { decodeCommand } from "../../../src/wire/command.ts";
+import { historyLevel } from "../../../src/wire/feature-level.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { decodePage } from "../../../src/wire/range-read.ts";
+import { isDecided } from "../../../src/wire/result-status.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { modelOf, modelOfAnswer, modelOfRecord } from "../history/model-of.ts";
 import {
   agrees,

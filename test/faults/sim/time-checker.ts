@@ -1,6 +1,6 @@
-import { decodeCommand } from "../../../src/kv/command.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
+import { decodeCommand } from "../../../src/wire/command.ts";
 import type { Plan } from "./plan.ts";
 import { epochMs } from "./sim-process.ts";
 

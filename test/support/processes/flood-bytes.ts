@@ -1,12 +1,12 @@
 // What the floods send: to the binary (floods.ts), and to servers in virtual time.
 
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { type Bytes, concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { ByteWriter } from "../../../src/lib/codec.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
 import { hangMs } from "../wait.ts";
 import { frame } from "./stranger.ts";
 

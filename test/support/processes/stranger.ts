@@ -1,5 +1,4 @@
 import type { Socket } from "bun";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { beginFrame, endFrame, type FrameKind, FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import {
@@ -13,6 +12,7 @@ import {
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 import { hangMs, until } from "../wait.ts";
 
 /** A connection to a server that can send any bytes. It reads the answers unless the test forbids it. */

@@ -1,6 +1,6 @@
-import { type KeyRecord, type Lifetime, withLifetime } from "../../../src/kv/key-record.ts";
 import type { StateStore, StoredRow } from "../../../src/kv/state-store.ts";
 import { type Bytes, compareBytes, fromHex, toHex } from "../../../src/lib/bytes.ts";
+import { type KeyRecord, type Lifetime, withLifetime } from "../../../src/wire/key-record.ts";
 
 /** A store in a Map, which remembers its content at the last flush. It keeps only the present state. */
 export class MapStore implements StateStore {

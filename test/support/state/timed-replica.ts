@@ -1,23 +1,23 @@
+import type { Result } from "../../../src/kv/result.ts";
+import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import {
   encodeCommand,
   expireCommand,
   featureLevelCommand,
-  type LogCommand,
   renewCommand,
-} from "../../../src/kv/command.ts";
-import { nobody, writeHead } from "../../../src/kv/command-head.ts";
-import { leaseLevel } from "../../../src/kv/feature-level.ts";
+} from "../../../src/wire/command.ts";
+import { nobody, writeHead } from "../../../src/wire/command-head.ts";
+import { leaseLevel } from "../../../src/wire/feature-level.ts";
 import {
   decodeLeasePage,
   type ListedLease,
   leaseKeysRead,
   leasesRead,
-} from "../../../src/kv/lease/lease-read.ts";
-import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
-import type { Result } from "../../../src/kv/result.ts";
-import type { PutOperation, Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+} from "../../../src/wire/lease/lease-read.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/wire/range-read.ts";
+import type { PutOperation, Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { Replica } from "./replica.ts";
 
 export const head = { ...nobody, timeMs: 0, session: undefined };

@@ -11,11 +11,11 @@ import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { KeyMissing } from "../../../src/env/storage/storage.ts";
-import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { encodeStateChange } from "../../../src/wire/history/change-codec.ts";
 import { cleanUp, origin, temporaryDirectory } from "../../support/state/directories.ts";
 import { grant, leaseId, put, TimedReplica } from "../../support/state/timed-replica.ts";
 

@@ -3,11 +3,12 @@ import type { ScanOptions, VersionsOptions } from "../../../src/client/kv-client
 import { failureOf, KVError } from "../../../src/client/kv-error.ts";
 import { KeyVersion, ScannedRecord } from "../../../src/client/reads/scanned-record.ts";
 import type { SendChange } from "../../../src/client/writes/change.ts";
-import { type TransactionCommand, TransactionExecution } from "../../../src/kv/commands/transaction.ts";
+import { TransactionExecution } from "../../../src/kv/commands/transaction.ts";
 import { emptyState, type State } from "../../../src/kv/state.ts";
-import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, compareBytes, emptyBytes, toHex } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
+import type { TransactionCommand } from "../../../src/wire/commands/transaction.ts";
+import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 
 /** The keys and values of a fake cluster. Transactions run with the code of a real server. All old states are kept. */

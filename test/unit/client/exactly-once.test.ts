@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { operations } from "kvraft";
 import { Prng } from "../../../src/env/prng.ts";
-import { encodeCommand } from "../../../src/kv/command.ts";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
-import { isDecided } from "../../../src/kv/result-status.ts";
-import { sessionLifeMs } from "../../../src/kv/state-limits.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { type Bytes, fromUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { isDecided } from "../../../src/wire/result-status.ts";
+import { sessionLifeMs } from "../../../src/wire/state-limits.ts";
 import { seeds } from "../../support/seed.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { Call, FakeCluster, type Request } from "./fake-cluster.ts";

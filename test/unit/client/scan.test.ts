@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import type { KVClient, KVError, ScanOptions } from "kvraft";
 import { readRecords } from "../../../src/client/reads/scanned-record.ts";
-import { encodeKeyRecord } from "../../../src/kv/key-record.ts";
-import { decodePage, pageEnd, recordRow } from "../../../src/kv/range-read.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
+import { encodeKeyRecord } from "../../../src/wire/key-record.ts";
+import { decodePage, pageEnd, recordRow } from "../../../src/wire/range-read.ts";
 import type { FakeCluster, Request } from "./fake-cluster.ts";
 import { inCluster } from "./served-state.ts";
 

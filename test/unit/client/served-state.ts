@@ -1,8 +1,13 @@
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import type { KeyRange } from "../../../src/kv/key-range.ts";
-import { encodeKeyRecord, type KeyRecord } from "../../../src/kv/key-record.ts";
 import { userKey } from "../../../src/kv/keys.ts";
+import type { Result } from "../../../src/kv/result.ts";
+import { StateMachine } from "../../../src/kv/state-machine.ts";
+import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../../src/lib/bytes.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
+import { method } from "../../../src/rpc/method.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import type { KeyRange } from "../../../src/wire/key-range.ts";
+import { encodeKeyRecord, type KeyRecord } from "../../../src/wire/key-record.ts";
 import {
   decodeRangeRead,
   deletedRow,
@@ -11,12 +16,7 @@ import {
   type RangeRead,
   rangeReadBytes,
   recordRow,
-} from "../../../src/kv/range-read.ts";
-import type { Result } from "../../../src/kv/result.ts";
-import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../../src/lib/bytes.ts";
-import { ByteWriter } from "../../../src/lib/codec.ts";
-import { method } from "../../../src/rpc/method.ts";
+} from "../../../src/wire/range-read.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { FakeCluster, type Request } from "./fake-cluster.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { attemptTimeoutMs, clientCloseGraceMs } from "../../../src/client/client-limits.ts";
-import { encodeKeyRecord, endless } from "../../../src/kv/key-record.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { encodeKeyRecord, endless } from "../../../src/wire/key-record.ts";
 import { Call, FakeCluster } from "./fake-cluster.ts";
 
 /** A value that takes about 3 s on the link of `slowCluster`. */

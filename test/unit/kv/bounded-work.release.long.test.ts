@@ -1,4 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
+import { TransactionSteps } from "../../../src/kv/transaction/transaction-steps.ts";
+import { KeySet } from "../../../src/kv/users/key-set.ts";
+import { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
+import { Store } from "../../../src/leveldb/store.ts";
+import { fromHex, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import {
   bytesOfCommand,
   compactCommand,
@@ -8,18 +14,12 @@ import {
   sessionlessPut,
   sweepCommand,
   usersCommand,
-} from "../../../src/kv/command.ts";
-import { writeHead } from "../../../src/kv/command-head.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { queryOf } from "../../../src/kv/query.ts";
-import * as limits from "../../../src/kv/state-limits.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
-import { TransactionSteps } from "../../../src/kv/transaction/transaction-steps.ts";
-import { KeySet } from "../../../src/kv/users/key-set.ts";
-import { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
-import { Store } from "../../../src/leveldb/store.ts";
-import { fromHex, toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+} from "../../../src/wire/command.ts";
+import { writeHead } from "../../../src/wire/command-head.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { queryOf } from "../../../src/wire/query.ts";
+import * as limits from "../../../src/wire/state-limits.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { isThorough } from "../../support/repetitions.ts";
 import { eachSeed } from "../../support/seed.ts";
 import {

@@ -1,18 +1,13 @@
 import { expect, test } from "bun:test";
-import {
-  checkCommand,
-  decodeCommand,
-  encodeCommand,
-  type LogCommand,
-  levelOfType,
-} from "../../../src/kv/command.ts";
-import { nobody, writeHead } from "../../../src/kv/command-head.ts";
-import { attemptOfTag, termOfTag, withTag } from "../../../src/kv/command-tag.ts";
-import type { DeleteCommand } from "../../../src/kv/commands/delete.ts";
-import type { PutCommand } from "../../../src/kv/commands/put.ts";
-import { commandTimeMsMax } from "../../../src/kv/state-limits.ts";
 import { type Bytes, emptyBytes, equalBytes, fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
+import { checkCommand, decodeCommand, encodeCommand, levelOfType } from "../../../src/wire/command.ts";
+import { nobody, writeHead } from "../../../src/wire/command-head.ts";
+import { attemptOfTag, termOfTag, withTag } from "../../../src/wire/command-tag.ts";
+import type { DeleteCommand } from "../../../src/wire/commands/delete.ts";
+import type { PutCommand } from "../../../src/wire/commands/put.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { commandTimeMsMax } from "../../../src/wire/state-limits.ts";
 import { eachSeed } from "../../support/seed.ts";
 
 const put: PutCommand = {

@@ -1,13 +1,14 @@
 import { expect, test } from "bun:test";
-import { encodeCommand, featureLevelCommand, type LogCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { metaKey } from "../../../src/kv/keys.ts";
 import { readMeta } from "../../../src/kv/meta.ts";
-import { decodePage } from "../../../src/kv/range-read.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeCommand, featureLevelCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { decodePage } from "../../../src/wire/range-read.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { Replica } from "../../support/state/replica.ts";
 

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
-import { encodeCommand, featureLevelCommand, type LogCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { EventLog } from "../../../src/kv/history/event-log.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeCommand, featureLevelCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { Replica } from "../../support/state/replica.ts";
 

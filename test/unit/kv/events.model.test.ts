@@ -1,16 +1,12 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import {
-  compactCommand,
-  encodeCommand,
-  featureLevelCommand,
-  type LogCommand,
-} from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { userKey } from "../../../src/kv/keys.ts";
-import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { compactCommand, encodeCommand, featureLevelCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { Replica } from "../../support/state/replica.ts";
 

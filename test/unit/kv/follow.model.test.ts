@@ -1,5 +1,8 @@
 // Goal: a standby that applies the feed of a source has the source's states, however the changes are cut into commands.
 import { expect, test } from "bun:test";
+import { noDeadlineMs } from "../../../src/kv/lease/lease-rows.ts";
+import { emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
 import {
   bytesOfCommand,
   expireCommand,
@@ -11,14 +14,11 @@ import {
   sessionlessTransaction,
   transactionCommand,
   usersCommand,
-} from "../../../src/kv/command.ts";
-import { followOutcome } from "../../../src/kv/commands/follow.ts";
-import { standbyLevel } from "../../../src/kv/feature-level.ts";
-import { noDeadlineMs } from "../../../src/kv/lease/lease-rows.ts";
-import { encodeMirrored } from "../../../src/kv/standby/mirrored-changes.ts";
-import { unknownPosition } from "../../../src/kv/standby/progress.ts";
-import { emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteWriter } from "../../../src/lib/codec.ts";
+} from "../../../src/wire/command.ts";
+import { followOutcome } from "../../../src/wire/commands/follow.ts";
+import { standbyLevel } from "../../../src/wire/feature-level.ts";
+import { encodeMirrored } from "../../../src/wire/standby/mirrored-changes.ts";
+import { unknownPosition } from "../../../src/wire/standby/source-position.ts";
 import { repetitions } from "../../support/repetitions.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { Replica } from "../../support/state/replica.ts";

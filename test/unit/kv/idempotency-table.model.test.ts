@@ -1,15 +1,15 @@
 import { expect, test } from "bun:test";
+import { StateMachine } from "../../../src/kv/state-machine.ts";
+import { toUtf8 } from "../../../src/lib/bytes.ts";
 import {
   bytesOfCommand,
   featureLevelCommand,
   roleCommand,
   sessionlessPut,
   sessionlessTransaction,
-} from "../../../src/kv/command.ts";
-import { idempotencyLevel } from "../../../src/kv/feature-level.ts";
-import { idempotencyLifeMs } from "../../../src/kv/state-limits.ts";
-import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { toUtf8 } from "../../../src/lib/bytes.ts";
+} from "../../../src/wire/command.ts";
+import { idempotencyLevel } from "../../../src/wire/feature-level.ts";
+import { idempotencyLifeMs } from "../../../src/wire/state-limits.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { applyWhole } from "../../support/state/replica.ts";

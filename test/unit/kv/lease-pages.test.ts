@@ -1,9 +1,9 @@
 import { expect, spyOn, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { leaseKeysRead } from "../../../src/kv/lease/lease-read.ts";
-import { decodePage, decodeRangeRead } from "../../../src/kv/range-read.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import { leaseKeysRead } from "../../../src/wire/lease/lease-read.ts";
+import { decodePage, decodeRangeRead } from "../../../src/wire/range-read.ts";
 import { grant, leaseId, put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 const lease = leaseId(1);

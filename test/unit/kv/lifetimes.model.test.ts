@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { attachedBytesOf } from "../../../src/kv/lease/lease-table.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { Replica } from "../../support/state/replica.ts";
 import { bytesOf, head, leaseId, TimedReplica } from "../../support/state/timed-replica.ts";

@@ -1,4 +1,9 @@
 import { expect, test } from "bun:test";
+import { KeyFilter } from "../../../src/kv/lease/key-filter.ts";
+import type { LeaseTable } from "../../../src/kv/lease/lease-table.ts";
+import { LeaseChanges } from "../../../src/kv/transaction/lease-changes.ts";
+import { toHex, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
 import {
   checkCommand,
   decodeCommand,
@@ -6,10 +11,8 @@ import {
   levelOf,
   levelOfType,
   renewCommand,
-} from "../../../src/kv/command.ts";
-import { encodeKeyRecord } from "../../../src/kv/key-record.ts";
-import { KeyFilter } from "../../../src/kv/lease/key-filter.ts";
-import type { LeaseTable } from "../../../src/kv/lease/lease-table.ts";
+} from "../../../src/wire/command.ts";
+import { encodeKeyRecord } from "../../../src/wire/key-record.ts";
 import {
   attachedBytesMax,
   leaseKeyBytesMax,
@@ -17,11 +20,8 @@ import {
   leasesMax,
   renewalsMax,
   ttlMsMax,
-} from "../../../src/kv/state-limits.ts";
-import { LeaseChanges } from "../../../src/kv/transaction/lease-changes.ts";
-import { encodePutOperation } from "../../../src/kv/transaction/put-operation.ts";
-import { toHex, toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteWriter } from "../../../src/lib/codec.ts";
+} from "../../../src/wire/state-limits.ts";
+import { encodePutOperation } from "../../../src/wire/transaction/put-operation.ts";
 import {
   bytesOf,
   commandOf,

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { sweepCommand } from "../../../src/kv/command.ts";
-import { overdueLevel } from "../../../src/kv/feature-level.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { expireCountMax } from "../../../src/kv/state-limits.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
+import { sweepCommand } from "../../../src/wire/command.ts";
+import { overdueLevel } from "../../../src/wire/feature-level.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { expireCountMax } from "../../../src/wire/state-limits.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import {
   bytesOf,
   grant,

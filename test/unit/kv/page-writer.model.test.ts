@@ -1,20 +1,20 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { stateRetention } from "../../../src/kv/history/state-retention.ts";
-import type { KeyRecord } from "../../../src/kv/key-record.ts";
 import { userKey } from "../../../src/kv/keys.ts";
 import { writePage } from "../../../src/kv/page-writer.ts";
+import type { SliceLimits } from "../../../src/kv/scan.ts";
+import { Store } from "../../../src/leveldb/store.ts";
+import { type Bytes, compareBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import type { KeyRecord } from "../../../src/wire/key-record.ts";
 import {
   decodePage,
   decodeRangeRead,
   isList,
   type PageRow,
   type RangeRead,
-} from "../../../src/kv/range-read.ts";
-import type { SliceLimits } from "../../../src/kv/scan.ts";
-import { Store } from "../../../src/leveldb/store.ts";
-import { type Bytes, compareBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+} from "../../../src/wire/range-read.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";

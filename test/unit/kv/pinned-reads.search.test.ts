@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { keysPerRequestMax } from "../../../src/client/client-limits.ts";
-import { expireCommand, transactionCommand } from "../../../src/kv/command.ts";
-import { nobody, writeHead } from "../../../src/kv/command-head.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { OverdueSearch } from "../../../src/kv/pinned/overdue-search.ts";
 import { PinnedTransaction } from "../../../src/kv/pinned/pinned-transaction.ts";
-import { queryOf } from "../../../src/kv/query.ts";
-import { isReadOnly } from "../../../src/kv/transaction/transaction.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { expireCommand, transactionCommand } from "../../../src/wire/command.ts";
+import { nobody, writeHead } from "../../../src/wire/command-head.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { leasesRead } from "../../../src/wire/lease/lease-read.ts";
+import { queryOf } from "../../../src/wire/query.ts";
+import { isReadOnly } from "../../../src/wire/transaction/transaction.ts";
 import { eachSeed } from "../../support/seed.ts";
 import {
   commandOf,

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { isSelfFenceId, selfFenceId } from "../../../src/kv/standby/promotion-note.ts";
-import { decodeRoleRecord, encodeRoleRecord, plainPrimary } from "../../../src/kv/standby/role-record.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import { isSelfFenceId, selfFenceId } from "../../../src/wire/standby/promotion-note.ts";
+import { decodeRoleRecord, encodeRoleRecord, plainPrimary } from "../../../src/wire/standby/role-record.ts";
 
 const promotion = { isForced: true, predecessor: "00000000000000aa", revision: 7, wallMs: 1_700_000_000_000 };
 const attempts = Array.from({ length: 16 }, (_, at) => `${at}`.padStart(16, "f"));

@@ -1,9 +1,9 @@
 import type { Prng } from "../../../src/env/prng.ts";
-import type { KeyRange } from "../../../src/kv/key-range.ts";
-import { queryOf } from "../../../src/kv/query.ts";
-import type { TxnComparison } from "../../../src/kv/transaction/comparison.ts";
-import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import type { KeyRange } from "../../../src/wire/key-range.ts";
+import { queryOf } from "../../../src/wire/query.ts";
+import type { TxnComparison } from "../../../src/wire/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 
 /** Random transactions use few keys, so that their operations often meet at the same key. */
 export interface Drawn {

@@ -1,12 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
-import { bytesOfCommand, featureLevelCommand, sessionlessPut } from "../../../src/kv/command.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { queryOf } from "../../../src/kv/query.ts";
-import { decodePage, decodeRangeRead } from "../../../src/kv/range-read.ts";
 import { MemtableCursor } from "../../../src/leveldb/memtable/memtable-cursor.ts";
 import { RowPointer } from "../../../src/leveldb/run/block.ts";
 import { fromUtf8, successorOf, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import { bytesOfCommand, featureLevelCommand, sessionlessPut } from "../../../src/wire/command.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { queryOf } from "../../../src/wire/query.ts";
+import { decodePage, decodeRangeRead } from "../../../src/wire/range-read.ts";
 import { bytesOf, head, put, TimedReplica, transactionOf } from "../../support/state/timed-replica.ts";
 
 const putCommand = (key, value) => bytesOfCommand(sessionlessPut(key, value));

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { readSessionName } from "../../../src/kv/session-name.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
+import { readSessionName } from "../../../src/wire/session-name.ts";
 
 test("the name of a session does not depend on the names that were read before, also when it is not UTF-8", () => {
   for (let number = 0; number < 0x1_0000; number++)

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
 import { type SessionRecords, SessionTable } from "../../../src/kv/session-table.ts";
-import { sessionLifeMs, sessionResultsMax } from "../../../src/kv/state-limits.ts";
 import { type Bytes, toHex } from "../../../src/lib/bytes.ts";
+import type { SessionStamp } from "../../../src/wire/command-head.ts";
+import { sessionLifeMs, sessionResultsMax } from "../../../src/wire/state-limits.ts";
 import { eachSeed } from "../../support/seed.ts";
 
 // Goal: each command is applied at most once, a duplicate gets the result of the original, and two replicas never differ.

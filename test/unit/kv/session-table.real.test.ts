@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
-import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
 import { type SessionRecords, SessionTable } from "../../../src/kv/session-table.ts";
+import type { Bytes } from "../../../src/lib/bytes.ts";
+import { DecodeError } from "../../../src/lib/codec.ts";
+import type { SessionStamp } from "../../../src/wire/command-head.ts";
 import {
   keptPayloadBytesMax,
   keptPayloadOverheadBytes,
   sessionLifeMs,
   sessionResultsMax,
   sessionsMax,
-} from "../../../src/kv/state-limits.ts";
-import type { Bytes } from "../../../src/lib/bytes.ts";
-import { DecodeError } from "../../../src/lib/codec.ts";
+} from "../../../src/wire/state-limits.ts";
 import { processorMs } from "../../support/processor-time.ts";
 
 const noRecords: SessionRecords = { read: () => expect.unreachable(), write: () => expect.unreachable() };

@@ -1,14 +1,15 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
-import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import { metaKey, sessionKey, sessionNameOf } from "../../../src/kv/keys.ts";
 import { plainResult } from "../../../src/kv/result.ts";
-import { sessionLifeMs, sessionsMax } from "../../../src/kv/state-limits.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { StateStore } from "../../../src/kv/state-store.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody, type SessionStamp } from "../../../src/wire/command-head.ts";
+import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { sessionLifeMs, sessionsMax } from "../../../src/wire/state-limits.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { Replica } from "../../support/state/replica.ts";

@@ -3,14 +3,14 @@
  * no store, no buffers and no pauses.
  */
 
-import type { KeyRange } from "../../../src/kv/key-range.ts";
-import type { KeyRecord, Lifetime } from "../../../src/kv/key-record.ts";
 import type { LeaseTimes } from "../../../src/kv/lease/lease-rows.ts";
-import type { Status } from "../../../src/kv/result-status.ts";
-import type { TxnComparison } from "../../../src/kv/transaction/comparison.ts";
-import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import type { OperationResult, TransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import type { KeyRange } from "../../../src/wire/key-range.ts";
+import type { KeyRecord, Lifetime } from "../../../src/wire/key-record.ts";
+import type { Status } from "../../../src/wire/result-status.ts";
+import type { TxnComparison } from "../../../src/wire/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
+import type { OperationResult, TransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 
 type Leases = Map<string, LeaseTimes>;
 type Records = Map<string, KeyRecord>;

@@ -1,24 +1,24 @@
 import { expect, test } from "bun:test";
-import { encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
-import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
+import { StateMachine } from "../../../src/kv/state-machine.ts";
+import { type Bytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
+import { encodeCommand, featureLevelCommand } from "../../../src/wire/command.ts";
+import { nobody, type SessionStamp } from "../../../src/wire/command-head.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
 import {
   changedBytesMax,
   readBytesMax,
   returnedBytesMax,
   visitedKeysMax,
-} from "../../../src/kv/state-limits.ts";
-import { StateMachine } from "../../../src/kv/state-machine.ts";
+} from "../../../src/wire/state-limits.ts";
 import {
   decodeTransaction,
   encodeTransaction,
   type Transaction,
   type TxnOperation,
-} from "../../../src/kv/transaction/transaction.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
-import { type Bytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
+} from "../../../src/wire/transaction/transaction.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 import { applyWhole, Replica } from "../../support/state/replica.ts";

@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
-import { compactCommand, expireCommand } from "../../../src/kv/command.ts";
-import { nobody, writeHead } from "../../../src/kv/command-head.ts";
-import { wideLevel } from "../../../src/kv/feature-level.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import { queryOf } from "../../../src/kv/query.ts";
-import { decodePage } from "../../../src/kv/range-read.ts";
-import { wideLeaseKeysMax } from "../../../src/kv/state-limits.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import { compactCommand, expireCommand } from "../../../src/wire/command.ts";
+import { nobody, writeHead } from "../../../src/wire/command-head.ts";
+import { wideLevel } from "../../../src/wire/feature-level.ts";
+import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
+import { queryOf } from "../../../src/wire/query.ts";
+import { decodePage } from "../../../src/wire/range-read.ts";
+import { wideLeaseKeysMax } from "../../../src/wire/state-limits.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import {
   bytesOf,
   commandOf,

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { wideLevel } from "../../../src/kv/feature-level.ts";
-import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
+import { wideLevel } from "../../../src/wire/feature-level.ts";
+import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { eachSeed } from "../../support/seed.ts";
 import {
   bytesOf,

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { hashKey, hashRange } from "../../../src/leveldb/key-hash.ts";
 import { buildFilter, mayContain } from "../../../src/leveldb/run/bloom-filter.ts";
 import { toHex, toUtf8 } from "../../../src/lib/bytes.ts";
+import { hashKey, hashRange } from "../../../src/lib/key-hash.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { randomKey } from "./random-keys.ts";
 

@@ -3,11 +3,11 @@
  * be durable then.
  */
 import { expect } from "bun:test";
-import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import { type Manifest, readManifest } from "../../../src/leveldb/manifest.ts";
 import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { hashKey } from "../../../src/lib/key-hash.ts";
 import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";

@@ -1,8 +1,8 @@
 /** Reads of the past: the state at a sequence number, from the history floor on. */
 import { describe, expect, test } from "bun:test";
 import type { StoreReadOptions } from "../../../src/leveldb/options.ts";
-import type { StoreRecord } from "../../../src/leveldb/record.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import type { StoreRecord } from "../../../src/lib/store-record.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { failureOf, TextStore, text } from "./text-store.ts";
 

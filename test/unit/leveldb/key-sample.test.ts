@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import {
   decodeSample,
   encodeSample,
@@ -9,6 +8,7 @@ import {
 } from "../../../src/leveldb/run/key-sample.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
+import { hashKey } from "../../../src/lib/key-hash.ts";
 
 /** A sample of the keys from `from` up to `to`, each with this size; 0 means a tombstone. */
 function sampleOf(from: number, to: number, bytes: number): ReturnType<KeySampler["take"]> {

@@ -2,12 +2,12 @@
 
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import { tombstoneRecord, valueOfRecord } from "../../../src/leveldb/record.ts";
 import type { Run } from "../../../src/leveldb/run/run.ts";
 import { RunCursor } from "../../../src/leveldb/run/run-cursor.ts";
 import { RunSource } from "../../../src/leveldb/run/run-source.ts";
 import { type Bytes, compareBytes, equalBytes, toHex } from "../../../src/lib/bytes.ts";
+import { hashKey } from "../../../src/lib/key-hash.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { moveCursor } from "./cursor-walk.ts";
 import { randomKey } from "./random-keys.ts";

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import type { RunState } from "../../../src/leveldb/manifest.ts";
 import { encodeRecord, valueOfRecord } from "../../../src/leveldb/record.ts";
 import { BlockCache } from "../../../src/leveldb/run/block-cache.ts";
 import { RunDirectory } from "../../../src/leveldb/run/run-directory.ts";
 import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
 import { concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { hashKey } from "../../../src/lib/key-hash.ts";
 import { versionIn } from "./rows.ts";
 import { directory, TextStore, text } from "./text-store.ts";
 

@@ -1,7 +1,7 @@
 import type { StoredVersion } from "../../../src/leveldb/read/key-versions.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
-import type { StoreRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, compareBytes } from "../../../src/lib/bytes.ts";
+import type { StoreRecord } from "../../../src/lib/store-record.ts";
 
 interface Change {
   readonly place: number;

@@ -5,15 +5,15 @@
  */
 import { expect } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import type { StoreOptions, StoreReadOptions, StoreSnapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
-import type { StoreRecord } from "../../../src/leveldb/record.ts";
 import { isKeyBetween, type VersionedRange } from "../../../src/leveldb/retention.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-directory.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { hashKey } from "../../../src/lib/key-hash.ts";
+import type { StoreRecord } from "../../../src/lib/store-record.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
 import { failureOf } from "./text-store.ts";
 

@@ -2,7 +2,6 @@
 
 import { expect, test } from "bun:test";
 import { pageBlockBytes } from "../../../src/env/tables/tables.ts";
-import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import { BlocksAhead } from "../../../src/leveldb/run/blocks-ahead.ts";
 import { decodeFooter, encodeFooter } from "../../../src/leveldb/run/table-footer.ts";
 import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
@@ -10,6 +9,7 @@ import { AssertionError } from "../../../src/lib/assert.ts";
 import { concatBytes, equalBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { hashKey } from "../../../src/lib/key-hash.ts";
 import { eachSeed } from "../../support/seed.ts";
 import { randomRows } from "./random-rows.ts";
 import { addRow, put, putBytes, RunFiles, tombstone, versionIn } from "./rows.ts";

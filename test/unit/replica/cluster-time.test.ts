@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { decodeCommand } from "../../../src/kv/command.ts";
-import type { ClockCommand } from "../../../src/kv/commands/clock.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import type { StartResult } from "../../../src/raft/raft-options.ts";
 import type { Configuration, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { ClusterTime } from "../../../src/replica/cluster-time.ts";
 import { medianOffset } from "../../../src/replica/median-offset.ts";
+import { decodeCommand } from "../../../src/wire/command.ts";
+import type { ClockCommand } from "../../../src/wire/commands/clock.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 import { live } from "./live.ts";
 

@@ -1,7 +1,5 @@
 import { expect } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { Store } from "../../../src/leveldb/store.ts";
@@ -13,6 +11,8 @@ import type { EntryId, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { LogCompaction } from "../../../src/replica/log-compaction.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody, type SessionStamp } from "../../../src/wire/command-head.ts";
 import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";

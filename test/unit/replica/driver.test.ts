@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { featureLevelCommand } from "../../../src/kv/command.ts";
-import { minSupportedLevel } from "../../../src/kv/feature-level.ts";
 import { type Bytes, emptyBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { featureLevelCommand } from "../../../src/wire/command.ts";
+import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
 import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { Bench, ids, own, peer, put } from "./driver-bench.ts";
 

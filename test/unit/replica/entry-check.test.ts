@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { fromHex } from "../../../src/lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
 import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { checkEntries } from "../../../src/replica/entry-check.ts";
+import { encodeCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import { supportedLevel, testLevel } from "../../../src/wire/feature-level.ts";
 
 /** Returns a message with one entry, which holds the command `test`. */
 function messageWith(change: (command: Uint8Array) => void = () => {}): RaftMessage {

@@ -1,13 +1,13 @@
 /** The leader raises the level by one, once, and only when nothing is in the way. */
 import { expect, test } from "bun:test";
-import { decodeCommand } from "../../../src/kv/command.ts";
-import type { FeatureLevelCommand } from "../../../src/kv/commands/feature-level.ts";
-import type { Status } from "../../../src/kv/result-status.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { FeatureLevelRaiser } from "../../../src/replica/feature-level-raiser.ts";
 import type { MemberRole } from "../../../src/replica/members/member-record.ts";
 import { type Member, membersOf } from "../../../src/replica/members/members.ts";
+import { decodeCommand } from "../../../src/wire/command.ts";
+import type { FeatureLevelCommand } from "../../../src/wire/commands/feature-level.ts";
+import type { Status } from "../../../src/wire/result-status.ts";
 import { live } from "./live.ts";
 
 const [one, two, three] = ["1", "2", "3"].map((digit) => digit.repeat(16) as NodeId) as [

@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import type { History } from "../../../src/config/config.ts";
 import { defaultHistory } from "../../../src/config/defaults.ts";
-import { decodeCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import type { CompactCommand } from "../../../src/kv/commands/compact.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { HeartbeatReply, NodeId } from "../../../src/raft/types.ts";
 import { HistoryCompaction } from "../../../src/replica/history/history-compaction.ts";
 import { decodeMessage, encodeMessage, raftMethods } from "../../../src/replica/peers/raft-messages.ts";
+import { decodeCommand, encodeCommand, featureLevelCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import type { CompactCommand } from "../../../src/wire/commands/compact.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 import { Replica } from "../../support/state/replica.ts";
 

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
-import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { filesOf } from "../../../src/leveldb/manifest.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeCommand, featureLevelCommand } from "../../../src/wire/command.ts";
+import { nobody } from "../../../src/wire/command-head.ts";
+import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { repetitions } from "../../support/repetitions.ts";
 import { Replica } from "../../support/state/replica.ts";
 import { Bench, ids, put } from "./driver-bench.ts";

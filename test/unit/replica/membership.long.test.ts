@@ -2,8 +2,6 @@ import { expect, test } from "bun:test";
 import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
-import { statusOf } from "../../../src/kv/result-status.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { ByteWriter } from "../../../src/lib/codec.ts";
 import { examineDataDirectory } from "../../../src/offline/examination.ts";
@@ -13,6 +11,8 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { helloServersBytesMax } from "../../../src/rpc/wire-limits.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
+import { statusOf } from "../../../src/wire/result-status.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 

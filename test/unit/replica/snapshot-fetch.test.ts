@@ -5,7 +5,6 @@ import { adminCalls, adminCallsById } from "../../../src/api/admin-calls.ts";
 import { askOnce } from "../../../src/api/call.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
-import { statusNumber } from "../../../src/kv/result-status.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { adminHandlersOf } from "../../../src/protocols/native/handlers.ts";
@@ -15,6 +14,7 @@ import { method } from "../../../src/rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
 import { decodeRequestHead } from "../../../src/rpc/request.ts";
 import { Snapshots } from "../../../src/service/snapshots.ts";
+import { statusNumber } from "../../../src/wire/result-status.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 const [one, two] = ["1".repeat(16), "2".repeat(16)] as [NodeId, NodeId];

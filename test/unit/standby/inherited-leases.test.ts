@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { decodeCommand } from "../../../src/kv/command.ts";
 import { noDeadlineMs } from "../../../src/kv/lease/lease-rows.ts";
-import { renewalsMax } from "../../../src/kv/state-limits.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { InheritedLeases } from "../../../src/standby/inherited-leases.ts";
+import { decodeCommand } from "../../../src/wire/command.ts";
+import { renewalsMax } from "../../../src/wire/state-limits.ts";
 import { leaseId } from "../../support/state/timed-replica.ts";
 
 test("all leases without a deadline get one, also if one command cannot renew them all", async () => {

@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { ServiceError } from "../../../src/api/service-error.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
-import { decodeCommand } from "../../../src/kv/command.ts";
 import { EtcdGuard } from "../../../src/standby/etcd-guard.ts";
 import { LeaderTask } from "../../../src/standby/leader-task.ts";
 import { SourceBarrier } from "../../../src/standby/source-barrier.ts";
 import { SourceSide } from "../../../src/standby/source-side.ts";
+import { decodeCommand } from "../../../src/wire/command.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 function newHost() {

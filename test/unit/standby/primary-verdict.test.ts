@@ -1,9 +1,9 @@
 // Goal: a primary says why it does not fence itself, and gives the remedy for that cause. two-sites.test.ts has the stories.
 import { expect, test } from "bun:test";
-import { detachmentId, selfFenceId, splitBrainId } from "../../../src/kv/standby/promotion-note.ts";
-import { plainPrimary } from "../../../src/kv/standby/role-record.ts";
 import { judgePrimary } from "../../../src/standby/primary-verdict.ts";
 import { SourceError } from "../../../src/standby/source.ts";
+import { detachmentId, selfFenceId, splitBrainId } from "../../../src/wire/standby/promotion-note.ts";
+import { plainPrimary } from "../../../src/wire/standby/role-record.ts";
 
 const [ownId, otherId, thirdId] = ["00000000000000c1", "00000000000000c2", "00000000000000c3"];
 const named = (clusterId, kind = "kvraft") => ({ kind, clusterId, address: "west" });

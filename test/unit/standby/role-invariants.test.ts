@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { selfFenceId } from "../../../src/kv/standby/promotion-note.ts";
 import { changeRole, withoutAttempt } from "../../../src/standby/host.ts";
+import { selfFenceId } from "../../../src/wire/standby/promotion-note.ts";
 
 const [mine, old] = ["00000000000000a1", "00000000000000a2"];
 const other = { kind: "kvraft", clusterId: "00000000000000c2", address: "kvraft://b:1" };

@@ -1,8 +1,8 @@
 // Goal: in every short story of two sites, the right primary stays, and a second one is never hidden.
 import { expect, test } from "bun:test";
 import { judge } from "../../../src/api/conditions.ts";
-import { isDetachedPrimary, isSelfFenced } from "../../../src/kv/standby/role-record.ts";
 import { SourceError } from "../../../src/standby/source.ts";
+import { isDetachedPrimary, isSelfFenced } from "../../../src/wire/standby/role-record.ts";
 import {
   beginning,
   foundBy,

@@ -1,17 +1,18 @@
 /** Two sites that name each other, as values. Their role records change by the real rules, and pass through the real codec. */
-import {
-  decodeRoleRecord,
-  encodeRoleRecord,
-  isSelfFenced,
-  plainPrimary,
-  type RoleRecord,
-} from "../../../src/kv/standby/role-record.ts";
+
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { ForcePurpose } from "../../../src/lib/standby-status.ts";
 import { asDetached, asForcedPrimary, asPrimary, withoutAttempt } from "../../../src/standby/host.ts";
 import { judgePrimary, type PrimaryVerdict } from "../../../src/standby/primary-verdict.ts";
 import { assertRoleChange } from "../../../src/standby/role-invariants.ts";
 import { SourceError, type SourceState } from "../../../src/standby/source.ts";
+import {
+  decodeRoleRecord,
+  encodeRoleRecord,
+  isSelfFenced,
+  plainPrimary,
+  type RoleRecord,
+} from "../../../src/wire/standby/role-record.ts";
 
 export type Side = 0 | 1;
 

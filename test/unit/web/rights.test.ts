@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { isInRange, type KeyRange, rangeOfKey, rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { KeySet } from "../../../src/kv/users/key-set.ts";
 import { compareBytes } from "../../../src/lib/bytes.ts";
 import { jsonField } from "../../../src/protocols/json/records.ts";
+import { isInRange, type KeyRange, rangeOfKey, rangeOfPrefix } from "../../../src/wire/key-range.ts";
 import { Rights } from "../../../web/access/rights.ts";
 import { covers, nameOf, rangeOf, scopeOfKey } from "../../../web/access/scope.ts";
 import { escaped, unescaped } from "../../../web/byte-text.ts";

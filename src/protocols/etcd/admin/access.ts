@@ -1,9 +1,9 @@
 /** How administrative calls reach what `KeyValues` does not offer. */
 
 import { ServiceError } from "../../../api/service-error.ts";
-import { clusterLogin } from "../../../kv/users/login.ts";
 import type { Request } from "../../../kv/users/permissions.ts";
 import type { AsyncCaller } from "../../../service/attempts.ts";
+import { clusterLogin } from "../../../wire/users/login.ts";
 import type { GrpcCall } from "../call.ts";
 
 /** Rejects unless the caller may make this request, according to this member's copy of the users. */

@@ -4,8 +4,8 @@ import { ServiceError } from "../../../api/service-error.ts";
 import { code, type EtcdError, errors, ownError } from "../../../etcd-format/errors.ts";
 import type { Draft } from "../../../etcd-format/wire/messages.ts";
 import { type UserRefusal, userRefusalOf } from "../../../kv/users/refusals.ts";
-import { adminRole, type UserChange } from "../../../kv/users/user-change.ts";
 import type { ReadonlyUserTable } from "../../../kv/users/user-table.ts";
+import { adminRole, type UserChange } from "../../../wire/users/user-change.ts";
 import type { GrpcCall } from "../call.ts";
 import { awaitApplied, permit } from "./access.ts";
 

@@ -1,8 +1,8 @@
 import { code, errors, ownError } from "../../../etcd-format/errors.ts";
 import { etcdPermissionOf, permissionOf, permittedRange } from "../../../etcd-format/permission-forms.ts";
 import { allKeys } from "../../../kv/users/permissions.ts";
-import { adminRole } from "../../../kv/users/user-change.ts";
 import type { ReadonlyUserTable } from "../../../kv/users/user-table.ts";
+import { adminRole } from "../../../wire/users/user-change.ts";
 import { type GrpcMethod, grpcMethod } from "../call.ts";
 import { change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
 

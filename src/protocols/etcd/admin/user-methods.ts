@@ -1,8 +1,8 @@
 import { passwordBytesMax } from "../../../api/calls/users.ts";
 import { ServiceError } from "../../../api/service-error.ts";
 import { code, errors, ownError } from "../../../etcd-format/errors.ts";
-import { isBcrypt } from "../../../kv/users/user-change.ts";
 import type { Problem } from "../../../service/command-limits.ts";
+import { isBcrypt } from "../../../wire/users/user-change.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { byUtf8, change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
 

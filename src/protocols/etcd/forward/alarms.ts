@@ -1,8 +1,9 @@
 /** etcd's alarms, as the clients of a forwarding standby see them. */
-import type { RoleRecord } from "../../../kv/standby/role-record.ts";
+
 import type { SourceAlarm } from "../../../service/port-host.ts";
 import { hexOf } from "../../../standby/etcd/etcd-members.ts";
 import type { SourceState } from "../../../standby/source.ts";
+import type { RoleRecord } from "../../../wire/standby/role-record.ts";
 
 /** Whether a promotion of this standby has raised the alarm. Clients should notice no promotion, so they never see it. */
 export function isOwnAlarm(memberID: bigint, { attempt, withdrawn }: RoleRecord): boolean {

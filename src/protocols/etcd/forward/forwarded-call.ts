@@ -1,7 +1,6 @@
 import { ServiceError } from "../../../api/service-error.ts";
 import { withTimeout } from "../../../env/tasks/waits.ts";
 import { code, EtcdError, errors, ownError } from "../../../etcd-format/errors.ts";
-import { clusterLogin } from "../../../kv/users/login.ts";
 import type { AsyncCaller } from "../../../service/attempts.ts";
 import { ownSource } from "../../../service/caller.ts";
 import type { MemberServices } from "../../../service/services.ts";
@@ -16,6 +15,7 @@ import {
   type RemoteResponse,
 } from "../../../standby/etcd/member-link.ts";
 import { SourceError, stateOrFailureOf } from "../../../standby/source.ts";
+import { clusterLogin } from "../../../wire/users/login.ts";
 import type { GrpcCall } from "../call.ts";
 import type { Metadata } from "../metadata.ts";
 import { foreignAlarmsOf } from "./alarms.ts";

@@ -1,6 +1,7 @@
 /** When a standby can forward to its source. */
-import type { RoleRecord } from "../../../kv/standby/role-record.ts";
+
 import type { MemberLink } from "../../../standby/etcd/member-link.ts";
+import type { RoleRecord } from "../../../wire/standby/role-record.ts";
 
 const moveAtPromotion = "Remove standby.forward, and let the clients use etcd until the promotion";
 export const authEnabledText =

@@ -1,8 +1,8 @@
 import { ServiceError } from "../../../api/service-error.ts";
 import { code, EtcdError, errors } from "../../../etcd-format/errors.ts";
 import { numberOf, queryOfRange } from "../../../etcd-format/translation.ts";
-import { isReadOnly, type Transaction } from "../../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
+import { isReadOnly, type Transaction } from "../../../wire/transaction/transaction.ts";
 import { awaitApplied } from "../admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { forwards } from "../forward/forwarded-call.ts";

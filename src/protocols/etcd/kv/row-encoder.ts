@@ -1,11 +1,11 @@
 import { idOf, showsLease } from "../../../etcd-format/translation.ts";
 import { chunkBytes, releaseChunk, sealChunk, takeChunk } from "../../../etcd-format/wire/chunk-pool.ts";
 import { encode, varintBytes } from "../../../etcd-format/wire/encode.ts";
-import type { Query } from "../../../kv/query.ts";
 import type { QueryRow, RowSink } from "../../../kv/query-sink.ts";
 import { type Bytes, copyRange, emptyBytes } from "../../../lib/bytes.ts";
 import type { ByteWriter } from "../../../lib/codec.ts";
 import { writeVarint } from "../../../lib/varint.ts";
+import type { Query } from "../../../wire/query.ts";
 import type { OutputBudget } from "../output-budget.ts";
 
 /** The tags of `RangeResponse.kvs`, and of the fields of a `KeyValue`. */

@@ -3,12 +3,12 @@
 import { code, errors, ownError } from "../../../etcd-format/errors.ts";
 import { keyRangeOf, leaseOf, numberOf, queryOfRange } from "../../../etcd-format/translation.ts";
 import type { Message } from "../../../etcd-format/wire/messages.ts";
-import { isInRange, type KeyRange, rangeOfKey } from "../../../kv/key-range.ts";
-import { isPlain } from "../../../kv/query.ts";
-import { transactionDepthMax } from "../../../kv/state-limits.ts";
-import type { TxnComparison } from "../../../kv/transaction/comparison.ts";
-import type { PutOperation, Transaction, TxnOperation } from "../../../kv/transaction/transaction.ts";
 import { type Bytes, emptyBytes, keyAsMapKey } from "../../../lib/bytes.ts";
+import { isInRange, type KeyRange, rangeOfKey } from "../../../wire/key-range.ts";
+import { isPlain } from "../../../wire/query.ts";
+import { transactionDepthMax } from "../../../wire/state-limits.ts";
+import type { TxnComparison } from "../../../wire/transaction/comparison.ts";
+import type { PutOperation, Transaction, TxnOperation } from "../../../wire/transaction/transaction.ts";
 
 export function always(...ifTrue: TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };

@@ -1,8 +1,12 @@
 import { keyValueOf, showsLease } from "../../../etcd-format/translation.ts";
 import type { Draft, Message } from "../../../etcd-format/wire/messages.ts";
-import type { Transaction, TxnOperation } from "../../../kv/transaction/transaction.ts";
-import type { OperationResult, Row, TransactionResult } from "../../../kv/transaction/transaction-result.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
+import type { Transaction, TxnOperation } from "../../../wire/transaction/transaction.ts";
+import type {
+  OperationResult,
+  Row,
+  TransactionResult,
+} from "../../../wire/transaction/transaction-result.ts";
 
 export function putResponseOf(key: Bytes, { record }: OperationResult): Draft<"PutResponse"> {
   return { prevKv: record && keyValueOf(key, record) };

@@ -3,10 +3,10 @@
 import { encode } from "../../../etcd-format/wire/encode.ts";
 import type { ChosenBranch } from "../../../kv/pinned/branch-choice.ts";
 import type { Pin } from "../../../kv/pinned/pin.ts";
-import type { Query } from "../../../kv/query.ts";
-import type { Transaction } from "../../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import type { QueryReader } from "../../../service/query-reader.ts";
+import type { Query } from "../../../wire/query.ts";
+import type { Transaction } from "../../../wire/transaction/transaction.ts";
 import type { GrpcCall } from "../call.ts";
 import { beginResponse, nestedStart, writeRows } from "./range.ts";
 import { RowEncoder } from "./row-encoder.ts";

@@ -1,13 +1,13 @@
 import { encode } from "../../../etcd-format/wire/encode.ts";
 import type { Message } from "../../../etcd-format/wire/messages.ts";
-import type { PageEvent } from "../../../kv/history/watch-messages.ts";
-import type { Status } from "../../../kv/result-status.ts";
-import type { Login } from "../../../kv/users/login.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import type { MeteredSender } from "../../../service/activity/metered-request.ts";
 import type { ClientConnection } from "../../../service/caller.ts";
 import type { Watcher, WatchPage, WatchSink } from "../../../service/watch/watcher.ts";
+import type { PageEvent } from "../../../wire/history/watch-messages.ts";
+import type { Status } from "../../../wire/result-status.ts";
+import type { Login } from "../../../wire/users/login.ts";
 import type { GrpcCall } from "../call.ts";
 import { type Batch, batchesOf, closingBatchOf } from "./event-batches.ts";
 import type { WatchResponses } from "./watch-responses.ts";

@@ -3,9 +3,9 @@ import { keyValueOf } from "../../../etcd-format/translation.ts";
 import { pooledBytesMin } from "../../../etcd-format/wire/chunk-pool.ts";
 import { encode, encodePooled } from "../../../etcd-format/wire/encode.ts";
 import type { Draft } from "../../../etcd-format/wire/messages.ts";
-import type { PageEvent } from "../../../kv/history/watch-messages.ts";
 import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
 import type { WatchPage } from "../../../service/watch/watcher.ts";
+import type { PageEvent } from "../../../wire/history/watch-messages.ts";
 import type { GrpcCall } from "../call.ts";
 
 type Call = GrpcCall<"WatchResponse">;

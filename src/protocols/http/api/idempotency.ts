@@ -1,9 +1,9 @@
 /** The header Idempotency-Key (draft-ietf-httpapi-idempotency-key-header). */
 import { type CallOptions, idempotencyOption } from "../../../client/call-options.ts";
 import { Sha256 } from "../../../env/crypto/sha-256.ts";
-import { fingerprintBytes, idempotencyKeyBytes } from "../../../kv/command-head.ts";
-import { leaseIdAt } from "../../../kv/lease/lease-id.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
+import { fingerprintBytes, idempotencyKeyBytes } from "../../../wire/command-head.ts";
+import { leaseIdAt } from "../../../wire/lease/lease-id.ts";
 import { badRequest, type HttpError, quoted } from "../../http1/http-error.ts";
 import type { HttpRequestHead } from "../../http1/request-head.ts";
 import type { ApiCall, Route } from "./route.ts";

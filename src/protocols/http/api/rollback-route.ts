@@ -1,6 +1,6 @@
 import { applySteps, planRollback, previewSteps, rollbackSteps } from "../../../client/writes/rollback.ts";
-import { rangeOfPrefix } from "../../../kv/key-range.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
+import { rangeOfPrefix } from "../../../wire/key-range.ts";
 import { badRequest } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { rollbackJson } from "../../json/rollback.ts";

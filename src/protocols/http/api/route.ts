@@ -1,9 +1,9 @@
 import type { CallOptions } from "../../../client/call-options.ts";
 import type { KVClient } from "../../../client/kv-client.ts";
-import type { Login } from "../../../kv/users/login.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import type { MeteredRequest } from "../../../service/activity/metered-request.ts";
 import type { HttpHost } from "../../../service/port-host.ts";
+import type { Login } from "../../../wire/users/login.ts";
 import type { Exchange } from "../../http1/exchange.ts";
 import type { IterationBudget } from "../../http1/iteration-budget.ts";
 import type { HttpResponse } from "../../http1/response.ts";

@@ -1,11 +1,11 @@
 import type { Static, TObject } from "@sinclair/typebox";
 import { userListOf } from "../../../client/users/user-list.ts";
 import { makeRoomForShapes } from "../../../env/shapes.ts";
-import type { Login } from "../../../kv/users/login.ts";
 import { type Bytes, fromUtf8Strict } from "../../../lib/bytes.ts";
 import { KvraftError } from "../../../lib/error.ts";
 import { usersViewOf } from "../../../service/access/users-view.ts";
 import type { Services } from "../../../service/services.ts";
+import type { Login } from "../../../wire/users/login.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { decodeField, formOf, formsOf } from "../../json/byte-fields.ts";

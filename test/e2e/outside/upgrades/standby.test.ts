@@ -1,6 +1,6 @@
 // Goal: a switchover works with the previous release at either site, which can take a site back afterwards.
 import { afterAll, describe, expect, test } from "bun:test";
-import { supportedLevel } from "../../../../src/kv/feature-level.ts";
+import { supportedLevel } from "../../../../src/wire/feature-level.ts";
 import { binary, kvraft } from "../../../support/processes/binary.ts";
 import { Cluster } from "../../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";

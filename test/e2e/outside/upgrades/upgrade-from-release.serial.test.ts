@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { operations } from "kvraft";
 import { version as current } from "../../../../package.json";
-import { minSupportedRelease, supportedLevel } from "../../../../src/kv/feature-level.ts";
+import { minSupportedRelease, supportedLevel } from "../../../../src/wire/feature-level.ts";
 import { binary } from "../../../support/processes/binary.ts";
 import { Cluster } from "../../../support/processes/cluster.ts";
 import { cleanUp } from "../../../support/processes/processes.ts";

@@ -54,7 +54,11 @@ export const canaries = {
     noticed: /^the history is linearizable/,
   },
   "a fenced cluster renews leases": {
-    ...edit("kv/standby/refusal", "switch (type) {", 'if (type === "renew") return false; switch (type) {'),
+    ...edit(
+      "wire/command-facts",
+      "return commandFacts[command.type].needsPrimary(",
+      'return command.type !== "renew" && commandFacts[command.type].needsPrimary(',
+    ),
     seed: 123,
     noticed: /^a lock has one holder/,
   },

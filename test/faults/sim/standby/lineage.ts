@@ -1,7 +1,7 @@
-import type { RoleRecord } from "../../../../src/kv/standby/role-record.ts";
 import { StateMachine } from "../../../../src/kv/state-machine.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../../../../src/lib/bytes.ts";
 import { crc32 } from "../../../../src/lib/checksum.ts";
+import type { RoleRecord } from "../../../../src/wire/standby/role-record.ts";
 import type { Site } from "./site.ts";
 import type { Sites } from "./sites.ts";
 

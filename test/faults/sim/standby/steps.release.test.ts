@@ -2,11 +2,11 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { defaultHistory, defaultLimits } from "../../../../src/config/defaults.ts";
-import { supportedLevel } from "../../../../src/kv/feature-level.ts";
 import { emptyBytes } from "../../../../src/lib/bytes.ts";
 import { forceNewCluster } from "../../../../src/server/start/force.ts";
 import { Snapshots } from "../../../../src/service/snapshots.ts";
 import { SourceSide } from "../../../../src/standby/source-side.ts";
+import { supportedLevel } from "../../../../src/wire/feature-level.ts";
 import { expected } from "./sites.ts";
 import { statusOf, withSites } from "./with-sites.ts";
 

@@ -1,5 +1,5 @@
-import { testLevel } from "../../../../src/kv/feature-level.ts";
 import { assert } from "../../../../src/lib/assert.ts";
+import { testLevel } from "../../../../src/wire/feature-level.ts";
 import { forEver } from "../scene.ts";
 import { calmWeather, clients, machines, type Story } from "../story.ts";
 

@@ -1,6 +1,6 @@
 import { defaultTimings } from "../../../../src/config/defaults.ts";
-import { minSupportedLevel } from "../../../../src/kv/feature-level.ts";
 import { assert } from "../../../../src/lib/assert.ts";
+import { minSupportedLevel } from "../../../../src/wire/feature-level.ts";
 import { GrpcConnection } from "../grpc-connection.ts";
 import type { Scene } from "../scene.ts";
 import { etcdPort } from "../sim-etcd-client.ts";

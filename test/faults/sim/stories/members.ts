@@ -1,5 +1,5 @@
-import { supportedLevel, testLevel } from "../../../../src/kv/feature-level.ts";
 import { assert } from "../../../../src/lib/assert.ts";
+import { supportedLevel, testLevel } from "../../../../src/wire/feature-level.ts";
 import { finalizeAfterMs } from "../level-checker.ts";
 import { forEver } from "../scene.ts";
 import { busyClients, clients, five, machines, type Story } from "../story.ts";

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
-import { minSupportedLevel } from "../../../../src/kv/feature-level.ts";
 import { routes } from "../../../../src/protocols/http/api/routes.ts";
 import { idempotencyLimits } from "../../../../src/replica/member-memory.ts";
+import { minSupportedLevel } from "../../../../src/wire/feature-level.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: a request with Idempotency-Key is applied once, and each repeat gets the first answer. Or it is refused.
