@@ -1,7 +1,7 @@
 /**
  * The replicated state machine: a deterministic function of the log. Replicas that have applied the same entries hold the
  * same keys, revision, clock and sessions, and gave the same results, which a rolling hash lets them compare. No local
- * clock is read: each command carries its time.
+ * clock is read: each command carries its time. This file applies entries, and state-reader.ts answers queries.
  *
  * A command first passes the session table, which answers a retry with the first result, and then the checks of the
  * cluster's role and the user's permissions. A short command runs at once. A long one, such as a transaction, has two
@@ -25,23 +25,18 @@ import { advice } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
-import { type ByteWriter, DecodeError } from "../lib/codec.ts";
-import type { ColdRead } from "../lib/cold-read.ts";
+import { DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
-import { type BootRow, decodeBoots } from "../wire/admitted-boots.ts";
+import { decodeBoots } from "../wire/admitted-boots.ts";
 import { decodeCommand } from "../wire/command.ts";
 import { needsPrimary } from "../wire/command-facts.ts";
 import type { SessionStamp } from "../wire/command-head.ts";
 import type { DeleteCommand } from "../wire/commands/delete.ts";
 import type { PutCommand } from "../wire/commands/put.ts";
-import type { FeatureLevel } from "../wire/feature-level.ts";
 import { historyLevel, leaseLevel, supportedLevel, usersLevel } from "../wire/feature-level.ts";
-import { type ChangeOrigin, originFrom } from "../wire/history/origin.ts";
-import type { KeyRecord } from "../wire/key-record.ts";
 import type { LogCommand } from "../wire/log-command.ts";
-import { isAboutLeases, type RangeRead } from "../wire/range-read.ts";
 import { isDecided, statusNumber } from "../wire/result-status.ts";
-import { plainPrimary, type RoleRecord } from "../wire/standby/role-record.ts";
+import { plainPrimary } from "../wire/standby/role-record.ts";
 import { clusterLogin } from "../wire/users/login.ts";
 import { branchesOf } from "./branches.ts";
 import { AfterOverdue } from "./commands/after-overdue.ts";
@@ -60,15 +55,9 @@ import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
 import { executeUsers } from "./commands/users.ts";
 import type { DiskWaits } from "./disk-waits.ts";
-import { type Execution, type OnChange, type Steps, stepBytes } from "./execution.ts";
+import { type Execution, type OnChange, stepBytes } from "./execution.ts";
 import { ExpireExecution } from "./expiry/expire-execution.ts";
-import type { OutdatedRows } from "./expiry/expiry-index.ts";
 import { Overdue } from "./expiry/overdue.ts";
-import { ChangeFeed } from "./history/change-feed.ts";
-import { writeChangePage } from "./history/change-page.ts";
-import type { HistoryListener } from "./history/event-log.ts";
-import { type Event, MissingEvents } from "./history/event-reader.ts";
-import type { RowHead } from "./history/event-row.ts";
 import { IdempotencyTable } from "./idempotency-table.ts";
 import {
   bootsKey,
@@ -78,25 +67,19 @@ import {
   sessionNameOf,
   sessionPrefix,
   userKey,
-  userKeysEnd,
 } from "./keys.ts";
-import { writeLeasePage } from "./lease/lease-page.ts";
-import type { LeaseTable } from "./lease/lease-table.ts";
 import { encodeMeta, readMeta } from "./meta.ts";
-import { writePage } from "./page-writer.ts";
-import { Deadline, Pin } from "./pinned/pin.ts";
 import { plainResult, type Result } from "./result.ts";
 import { loadGaps, saveGaps } from "./saved-gaps.ts";
-import type { SliceLimits } from "./scan.ts";
 import { type SessionRecords, SessionTable, type SessionVerdict } from "./session-table.ts";
 import { FollowExecution } from "./standby/follow-execution.ts";
-import { type FollowProgress, noProgress } from "./standby/progress.ts";
+import { noProgress } from "./standby/progress.ts";
 import { roleRefusalOf } from "./standby/refusal.ts";
-import { emptyState, type State, type UsersListener } from "./state.ts";
-import type { AtSequence, StateStore } from "./state-store.ts";
-import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
+import { emptyState, type State } from "./state.ts";
+import { StateReader, type Writing } from "./state-reader.ts";
+import type { StateStore } from "./state-store.ts";
+import { noBackupRecord } from "./stored-backup-record.ts";
 import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
-import type { ReadonlyUserTable } from "./users/user-table.ts";
 
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
 type LongCommand = Extract<
@@ -112,15 +95,6 @@ interface Running {
   readonly execution: Execution;
 }
 
-/** A large command whose changes are partly written. They have later revisions than `revision`, which readers still get. */
-interface Writing {
-  readonly steps: Steps<Result>;
-  readonly revision: number;
-  /** `LeaseTable.lastSerial` before the command. */
-  readonly lastSerial: number;
-  readonly listener: HistoryListener | undefined;
-}
-
 /**
  * `applyCommand` pauses a long command, such as a transaction, after this many steps, so that the caller can yield to the
  * event loop. A step visits one key of the store. This many steps take less than a millisecond.
@@ -129,8 +103,7 @@ const sliceSteps = 256;
 /** One slice of the loading of leases reads this many rows, which takes a few ms. */
 const loadedRowsMax = 2048;
 
-export class StateMachine {
-  readonly #state: State;
+export class StateMachine extends StateReader {
   #sessions!: SessionTable;
   #idempotency!: IdempotencyTable;
   #applied = 0;
@@ -150,12 +123,10 @@ export class StateMachine {
   #unbegun: Pick<Running, "index" | "data"> | undefined;
   /** How many rows of an unbegun `sweep` were read ahead. */
   #rowsAhead = 0;
-  #writing: Writing | undefined;
-  #loading: Generator<undefined, void, undefined> | undefined;
   readonly #sessionRecords: SessionRecords = {
-    read: (name) => this.#state.store.get(sessionKey(name))!,
+    read: (name) => this.state.store.get(sessionKey(name))!,
     write: ({ name, record }) => {
-      const { store, revision } = this.#state;
+      const { store, revision } = this.state;
       if (record === undefined) store.delete(sessionKey(name), revision);
       else store.put(sessionKey(name), record, revision);
     },
@@ -166,7 +137,7 @@ export class StateMachine {
    * KvraftError: LEVEL if the state's feature level is above `supported`, CORRUPTION or FORMAT if the state is corrupt.
    */
   constructor(store: StateStore, applied: number, supported = supportedLevel) {
-    this.#state = emptyState(store, supported);
+    super(emptyState(store, supported));
     this.reload(applied);
   }
 
@@ -176,16 +147,16 @@ export class StateMachine {
    * later: see `isLoading`.
    */
   reload(applied: number): void {
-    const state = this.#state;
+    const state = this.state;
     const { store } = state;
     const oldRevision = this.revision;
     this.#running?.execution.abandon();
-    this.#writing?.steps.return(plainResult("OK", 0));
-    state.events.listener ??= this.#writing?.listener;
-    this.#writing = undefined;
+    this.writing?.steps.return(plainResult("OK", 0));
+    state.events.listener ??= this.writing?.listener;
+    this.writing = undefined;
     this.#running = undefined;
     this.#unbegun = undefined;
-    this.#loading?.return();
+    this.loading?.return();
     this.#applied = applied;
     try {
       const meta = readMeta(store, state.supportedLevel);
@@ -203,7 +174,7 @@ export class StateMachine {
       state.progress = meta.standby?.progress ?? noProgress;
       state.events.load(meta.historyBytes);
       state.expiries.walkFrom = meta.walkFrom;
-      this.#loading = meta.level >= leaseLevel ? state.leases.load() : undefined;
+      this.loading = meta.level >= leaseLevel ? state.leases.load() : undefined;
       this.continueLoading();
       if (meta.level >= usersLevel) state.users.load();
       store.raiseHistoryFloor(meta.compactRevision);
@@ -220,113 +191,13 @@ export class StateMachine {
     }
   }
 
-  /**
-   * Whether `leases` is still incomplete. Reading 500,000 leases takes a second, so an owner with an event loop calls
-   * `continueLoading` in slices before it applies an entry. Otherwise the first command reads the rest.
-   */
-  get isLoading(): boolean {
-    return this.#loading !== undefined;
-  }
-
   continueLoading(): void {
     try {
-      for (let rows = 0; rows < loadedRowsMax && this.#loading !== undefined; rows++)
-        if (this.#loading.next().done === true) this.#loading = undefined;
+      for (let rows = 0; rows < loadedRowsMax && this.loading !== undefined; rows++)
+        if (this.loading.next().done === true) this.loading = undefined;
     } catch (error) {
       throw asCorruption(error);
     }
-  }
-
-  /**
-   * The cluster's feature level: a number that says which commands and formats the log and the state may contain. Commands
-   * raise the level, and it never falls.
-   */
-  get featureLevel(): FeatureLevel {
-    return this.#state.featureLevel;
-  }
-
-  /**
-   * The revision of the database. It grows by 1 with each command that changes a key. An empty database has revision 1.
-   */
-  get revision(): number {
-    return this.#writing?.revision ?? this.#state.revision;
-  }
-
-  /**
-   * Whether a large command has written a part of its changes. Keys are read as they were before it. Leases must not be
-   * read, and the state must not be saved, until `continueCommand` has returned the result. The owner spills the store
-   * whenever its memtable is full meanwhile.
-   */
-  get isWriting(): boolean {
-    return this.#writing !== undefined;
-  }
-
-  /** Whether `leases` can be read: it is neither being loaded nor being changed by a large command. */
-  get areLeasesWhole(): boolean {
-    return this.#loading === undefined && this.#writing === undefined;
-  }
-
-  /** The oldest revision that can be read. The command `compact` raises it. */
-  get compactRevision(): number {
-    const { featureLevel, revision, compactRevision } = this.#state;
-    return featureLevel < historyLevel ? revision : compactRevision;
-  }
-
-  /** See `State.purgeIndex`. */
-  get purgeIndex(): number {
-    return this.#state.purgeIndex;
-  }
-
-  /**
-   * Returns the revision that was current at `timeMs`, or a slightly older one, but never less than `compactRevision`.
-   * `timeMs` is a time on the lease clock, which all members share (replica/cluster-time.ts).
-   */
-  *revisionAt(timeMs: number): Steps<number> {
-    if (this.#state.events.lastChangeMs <= timeMs) return this.revision;
-    return yield* this.#findRow((row) => row.timeMs <= timeMs);
-  }
-
-  /**
-   * Returns the revision that was current at `wallMs`, or one that followed within the same row of events. Returns undefined
-   * if the history does not reach that far back.
-   */
-  revisionAtWallTime(wallMs: number): number | undefined {
-    const { compactRevision, revision } = this;
-    // If no event is that old and nothing is compacted, return revision 1, the empty database.
-    return (
-      this.#state.events.lastBegunBy(compactRevision, revision, wallMs) ??
-      (compactRevision === 1 ? 1 : undefined)
-    );
-  }
-
-  /**
-   * Returns roughly when `revision` was written, in ms on the cluster's lease clock. `revision` must be between
-   * `compactRevision` and the current revision.
-   */
-  timeOf(revision: number): number {
-    return this.#state.events.timeOf(revision) ?? this.clockMs;
-  }
-
-  /**
-   * Returns the revision up to which the history must be compacted to shrink it to about `bytes` bytes. The result is never
-   * below the revision of the last compaction (`compactRevision`).
-   */
-  revisionBeforeBytes(bytes: number): Steps<number> {
-    const all = this.#state.events.bytes;
-    return this.#findRow((row) => all - row.bytesBefore >= bytes);
-  }
-
-  /** The time of the last applied command, in ms on the clock that the cluster uses to expire leases. Never goes back. */
-  get clockMs(): number {
-    return this.#state.clockMs;
-  }
-
-  /**
-   * The cluster's wall time minus its lease clock, in ms. The lease clock is the clock by which leases expire
-   * (replica/cluster-time.ts). Only a `clock` command changes the offset, so all replicas agree on it.
-   */
-  get wallOffsetMs(): number {
-    return this.#state.wallOffsetMs;
   }
 
   /**
@@ -336,111 +207,6 @@ export class StateMachine {
    */
   get hash(): number {
     return this.#hash;
-  }
-
-  /** The encoded list of the members, from the last configuration entry that was applied; undefined before the first one. */
-  get configuration(): Bytes | undefined {
-    return this.#state.store.get(configurationKey);
-  }
-
-  /** Maps each node id to that node's latest boot (process start) that a leader has accepted. See admitted-boots.ts. */
-  get boots(): ReadonlyMap<string, BootRow> {
-    return this.#state.boots;
-  }
-
-  /**
-   * A counter that increases whenever the map `boots` (each node's last accepted process start) may have changed. It tells
-   * callers when to read the map again.
-   */
-  get bootsChanges(): number {
-    return this.#state.bootsChanges;
-  }
-
-  /** See `State.incarnation`. It is settled as soon as there are `boots`. */
-  get incarnation(): string | undefined {
-    return this.#state.incarnation;
-  }
-
-  get backups(): StoredBackupRecord {
-    return this.#state.backups;
-  }
-
-  get role(): RoleRecord {
-    return this.#state.role;
-  }
-
-  get progress(): FollowProgress {
-    return this.#state.progress;
-  }
-
-  /** About how many bytes of keys and values were ever written. Compactions do not lower it. */
-  get historyBytes(): number {
-    return this.#state.events.bytes;
-  }
-
-  get leases(): Pick<
-    LeaseTable,
-    "size" | "all" | "first" | "get" | "keysOf" | "leaseOf" | "counts" | "attachedBytes"
-  > {
-    return this.#state.leases;
-  }
-
-  get users(): ReadonlyUserTable {
-    return this.#state.users;
-  }
-
-  /** Registers the listener for changes of the users. It replaces the previous listener. */
-  listenToUsers(listener: UsersListener): void {
-    this.#state.usersListener = listener;
-  }
-
-  /** A lower bound for the earliest expiry time of any key, in ms since 1970. Infinity when no key has a time to live. */
-  get firstExpiryMs(): number {
-    return this.#state.expiries.firstMs;
-  }
-
-  /** Searches the expiry index for rows that the command `sweep` can remove. Begins at the first row without `from`. */
-  findOutdated(from: Bytes | undefined, mayGoOn: () => boolean): OutdatedRows {
-    const { expiries } = this.#state;
-    return expiries.findOutdated(from ?? expiries.walkFrom, mayGoOn);
-  }
-
-  /** How many keys this process has put and deleted. */
-  get eventCounts(): { readonly puts: number; readonly deletions: number } {
-    return this.#state.events.counts;
-  }
-
-  /** Grows whenever rows are deleted that no compaction of the history accounts for. Not replicated. */
-  get freedCount(): number {
-    return this.#state.expiries.removedCount + this.#state.leases.counts.ended;
-  }
-
-  /** How many leases and times of keys were added. Not replicated. */
-  get expiringCount(): number {
-    return this.#state.expiries.addedCount + this.#state.leases.counts.granted;
-  }
-
-  /** Whether anything may be overdue at the lease time `leaseMs`. Reads nothing. At the time 0 nothing is. */
-  isAnyDue(leaseMs: number): boolean {
-    if (this.#state.role.role !== "primary") return false;
-    return leaseMs > 0 && (!this.areLeasesWhole || Overdue.at(this.#state, leaseMs) !== undefined);
-  }
-
-  isOverdue(key: Bytes, leaseMs: number): boolean {
-    return (
-      this.#deadlineAt(leaseMs)?.hasPassed(this.#state.store.getWholeHead(userKey(key), this.#shown)) === true
-    );
-  }
-
-  /** Returns the present revision, for a read that must show nothing that is overdue at the lease time `leaseMs`. */
-  pin(leaseMs: number): Pin {
-    return new Pin(this.#state, this.revision, this.#deadlineAt(leaseMs));
-  }
-
-  #deadlineAt(leaseMs: number): Deadline | undefined {
-    if (!this.isAnyDue(leaseMs)) return undefined;
-    const { lastSerial } = this.#writing ?? this.#state.leases;
-    return new Deadline(this.#state, { lastSerial, isWhole: this.areLeasesWhole }, leaseMs);
   }
 
   get idempotencyKeys(): Pick<IdempotencyTable, "bytes" | "bytesOf" | "answerTo" | "hasExpired"> {
@@ -461,7 +227,7 @@ export class StateMachine {
   applyCommand(index: number, data: Bytes): Result | undefined {
     this.#checkNext(index);
     while (this.isLoading) this.continueLoading();
-    const state = this.#state;
+    const state = this.state;
     const command = decodeOrStop(index, data);
     const clockMs = Math.max(state.clockMs, command.timeMs);
     if (this.#reads(command, clockMs) && !this.#readAhead(command)) {
@@ -528,19 +294,14 @@ export class StateMachine {
 
   /** A command that waits for the disk must not be continued before `resume` is called. */
   get waits(): Pick<DiskWaits, "isWaiting" | "count" | "resume"> {
-    return this.#state.waits;
-  }
-
-  /** Runs `read`, which reads this state, without waiting for the disk. See `Store.withoutBlocking`. */
-  withoutBlocking<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead {
-    return this.#state.store.withoutBlocking(read, given);
+    return this.state.waits;
   }
 
   /** Applies a configuration entry (the member list) by writing it to the store, so that snapshots include the list. */
   applyConfiguration(index: number, data: Bytes): void {
     this.#checkNext(index);
     this.#advance(index);
-    this.#state.store.put(configurationKey, data, this.#state.revision);
+    this.state.store.put(configurationKey, data, this.state.revision);
     this.#hash = crc32(data, this.#hash);
   }
 
@@ -550,125 +311,12 @@ export class StateMachine {
     this.#advance(index);
   }
 
-  get(key: Bytes): Bytes | undefined {
-    return this.#state.store.get(userKey(key), this.#shown);
-  }
-
-  /** Returns a key's record: its value and its metadata, such as its revisions and its version count. */
-  getRecord(key: Bytes): KeyRecord | undefined {
-    return this.#state.store.getRecord(userKey(key), this.#shown);
-  }
-
-  /** Returns the record that a key had at a revision. Requires a revision from `compactRevision` to the present one. */
-  getRecordAt(key: Bytes, revision: number): KeyRecord | undefined {
-    return this.#state.store.getRecord(userKey(key), { sequence: revision });
-  }
-
-  /**
-   * Counts the keys from `start` on, until it has visited `visitsMax` keys and tombstones. Unlike the count of a page, it
-   * remembers nothing that writes would have to keep right.
-   */
-  countKeys(start: Bytes, visitsMax: number): { readonly count: number; readonly next: Bytes | undefined } {
-    const iterator = this.#state.store.newIterator({
-      showsDeletions: true,
-      readsHeads: true,
-      reusesMemory: true,
-      ...this.#shown,
-    });
-    try {
-      let count = 0;
-      iterator.seek(userKey(start));
-      for (
-        let visits = 0;
-        iterator.valid() && iterator.compareKey(userKeysEnd) < 0;
-        visits++, iterator.next()
-      ) {
-        if (visits === visitsMax) return { count, next: iterator.key().slice(1) };
-        if (!iterator.isDeleted()) count++;
-      }
-      return { count, next: undefined };
-    } finally {
-      iterator.close();
-    }
-  }
-
-  /** Registers the listener for future changes of keys. It replaces the previous listener. */
-  listen(listener: HistoryListener): void {
-    this.#state.events.listener = listener;
-  }
-
-  /**
-   * Writes one page of a range read to `output`. The requested revision must be 0 (the current state), or lie between
-   * `compactRevision` and the current revision. `leaseMs` is the current time on the cluster's lease clock. It is used only
-   * when leases are read, to compute their remaining time.
-   */
-  writePage(output: ByteWriter, read: RangeRead, limits: SliceLimits, leaseMs = this.clockMs): void {
-    if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
-    const { store, featureLevel, revision } = this.#state;
-    // Feature level 1 does not allow reads of past revisions, so hide the old versions that the store may still have.
-    if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
-    const pinned = read.revision === 0 ? { ...read, revision: this.revision } : read;
-    if (read.reads === "changes") writeChangePage(output, this.#state, pinned, this.compactRevision, limits);
-    else writePage(output, store, pinned, revision, limits, this.originOf);
-  }
-
-  /** Returns when and by whom a revision was made, as far as the history knows. Throws as the store does. */
-  readonly originOf = (revision: number): ChangeOrigin => {
-    const { events, users } = this.#state;
-    const found =
-      revision > this.compactRevision && revision <= this.revision ? events.authorOf(revision) : undefined;
-    return found === undefined ? {} : originFrom(users, found.wallMs, found.principal);
-  };
-
-  /**
-   * Yields the events from `revision` up to the current revision, or from a later `part` of it. Requires `hasEventsOf`. The
-   * generator pins files of the store, so run it to the end or call its `return`. Throws a KvraftError (CORRUPTION) if
-   * events are missing.
-   */
-  eventsFrom(revision: number, part = 0): Generator<Event, void, undefined> {
-    return this.#state.events.between({ revision, part }, this.revision);
-  }
-
-  /** Opens a feed, which the caller must close. `holding` is called when it should be read soon, to free what it holds. */
-  openFeed(holding: () => void): ChangeFeed {
-    return new ChangeFeed(this.#state, holding);
-  }
-
-  get feedsPinObsoleteFiles(): boolean {
-    return [...this.#state.feeds].some((feed) => feed.pinsObsoleteFiles);
-  }
-
-  /** Makes the feeds give up the merged files that they keep. See `ChangeFeed.evict`. */
-  evictFeeds(): void {
-    for (const feed of this.#state.feeds) feed.evict();
-  }
-
-  /** From now on, feeds tell the exact times of recent revisions. */
-  keepExactTimes(): void {
-    this.#state.events.keepExactTimes();
-  }
-
-  /** Whether the events of `revision` can be read. Those of `compactRevision` can, unless the history begins there. */
-  hasEventsOf(revision: number): boolean {
-    if (revision !== this.compactRevision) return revision > this.compactRevision;
-    const events = this.eventsFrom(revision);
-    try {
-      return events.next().done !== true;
-    } catch (error) {
-      if (!(error instanceof KvraftError)) throw error;
-      // Do not mistake a corrupt file for a compaction. The later read of the events reports the corruption.
-      return !(error instanceof MissingEvents);
-    } finally {
-      events.return();
-    }
-  }
-
   /**
    * Returns what to do with a command that may be a retry: apply it, refuse it, or repeat its saved result. Looks up the
    * command's sequence number in the client's session, and changes nothing. The leader calls this method before proposing.
    */
   admit(stamp: SessionStamp, principal: number): SessionVerdict {
-    return this.#sessions.admit(stamp, principal, this.#state.clockMs);
+    return this.#sessions.admit(stamp, principal, this.state.clockMs);
   }
 
   /**
@@ -676,8 +324,8 @@ export class StateMachine {
    * true when everything is written. After false, call again; applying entries between the calls is allowed.
    */
   save(sessionsMax = Number.POSITIVE_INFINITY): boolean {
-    assert(this.#writing === undefined, "a state is saved only between two revisions");
-    const { store, featureLevel, revision, clockMs, wallOffsetMs, events } = this.#state;
+    assert(this.writing === undefined, "a state is saved only between two revisions");
+    const { store, featureLevel, revision, clockMs, wallOffsetMs, events } = this.state;
     for (const change of this.#sessions.takeChanges(sessionsMax)) this.#sessionRecords.write(change);
     if (this.#sessions.hasChanges) return false;
     if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
@@ -694,19 +342,13 @@ export class StateMachine {
       compactRevision: this.compactRevision,
       purgeIndex: this.purgeIndex,
       historyBytes: events.bytes,
-      walkFrom: this.#state.expiries.walkFrom,
+      walkFrom: this.state.expiries.walkFrom,
       incarnation: this.incarnation,
       backups: this.backups,
       standby: this.role.version === 0 ? undefined : { role: this.role, progress: this.progress },
     };
     store.put(metaKey, encodeMeta(meta), revision);
     return true;
-  }
-
-  *#findRow(isOld: (row: RowHead) => boolean): Steps<number> {
-    const { events, compactRevision } = this.#state;
-    const found = yield* events.findLast(compactRevision + 1, this.revision, isOld);
-    return Math.max(this.compactRevision, found ?? 0);
   }
 
   #checkNext(index: number): void {
@@ -717,13 +359,13 @@ export class StateMachine {
   #advance(index: number): void {
     assert(index === this.#applied + 1, "an entry takes effect once");
     this.#applied = index;
-    this.#revisionBefore = this.#state.revision;
+    this.#revisionBefore = this.state.revision;
     this.#hash = mix(this.#hash, index);
   }
 
   /** Adds a command and its result to `#hash`. Replicas compare this hash to check that they agree. Returns `result`. */
   #noteResult(data: Bytes, result: Result): Result {
-    assert(this.#state.revision >= this.#revisionBefore, "no command lowers the revision");
+    assert(this.state.revision >= this.#revisionBefore, "no command lowers the revision");
     assert(this.areLeasesWhole, "a command ends with all leases loaded, and all its changes written");
     this.#idempotency.expire();
     const { status, revision, payload } = result;
@@ -737,7 +379,7 @@ export class StateMachine {
    * session's sequence numbers would have a gap, and the client's later commands would be refused as out of order.
    */
   #skip(index: number, data: Bytes, command: LogCommand, result: Result): Result {
-    const state = this.#state;
+    const state = this.state;
     this.#advance(index);
     state.clockMs = Math.max(state.clockMs, command.timeMs);
     this.#recordInSession(index, command, result);
@@ -758,7 +400,7 @@ export class StateMachine {
   #recordInSession(index: number, command: LogCommand, result: Result): void {
     const { session, principal } = command;
     if (session === undefined) return;
-    const { clockMs, featureLevel } = this.#state;
+    const { clockMs, featureLevel } = this.state;
     this.#sessions.record(
       session,
       principal,
@@ -769,13 +411,9 @@ export class StateMachine {
     );
   }
 
-  get #shown(): AtSequence | undefined {
-    return this.#writing && { sequence: this.#writing.revision };
-  }
-
   /** Whether this is a short command that reads the store. */
   #reads({ type }: LogCommand, clockMs: number): boolean {
-    const { expiries, wallOffsetMs } = this.#state;
+    const { expiries, wallOffsetMs } = this.state;
     return type === "put"
       ? expiries.firstMs <= clockMs + wallOffsetMs
       : type === "delete" || type === "sweep";
@@ -783,7 +421,7 @@ export class StateMachine {
 
   /** Brings into memory what the command will read. Returns false if it must pause and call this again. */
   #readAhead(command: LogCommand): boolean {
-    const { waits, expiries } = this.#state;
+    const { waits, expiries } = this.state;
     if (command.type === "put" || command.type === "delete")
       return waits.attempt(this.#readHead, command.key);
     if (command.type !== "sweep") return true;
@@ -793,7 +431,7 @@ export class StateMachine {
     return true;
   }
 
-  readonly #readHead = (key: Bytes): unknown => this.#state.store.getHead(userKey(key));
+  readonly #readHead = (key: Bytes): unknown => this.state.store.getHead(userKey(key));
 
   #runAfter(
     overdue: Overdue,
@@ -801,15 +439,15 @@ export class StateMachine {
     data: Bytes,
     command: PutCommand | DeleteCommand,
   ): Result | undefined {
-    const execution = new AfterOverdue(overdue, () => execute(this.#state, command, this.#sessions));
+    const execution = new AfterOverdue(overdue, () => execute(this.state, command, this.#sessions));
     this.#running = { index, data, command, execution };
     return this.#run(this.#running);
   }
 
   #run(running: Running): Result | undefined {
-    if (this.#writing !== undefined) return this.#write(running, this.#writing);
+    if (this.writing !== undefined) return this.#write(running, this.writing);
     const { execution } = running;
-    while (this.#stepsLeft > 0 && !this.#state.waits.isWaiting) {
+    while (this.#stepsLeft > 0 && !this.state.waits.isWaiting) {
       const readBefore = execution.readBytes;
       if (execution.step()) return this.#finish(running);
       this.#stepsLeft -= 1 + Math.max(0, execution.readBytes - readBefore) / stepBytes;
@@ -819,28 +457,28 @@ export class StateMachine {
 
   #finish(running: Running): Result | undefined {
     const { index, command, execution } = running;
-    const state = this.#state;
+    const state = this.state;
     const { revision, events } = state;
     this.#advance(index);
     state.clockMs = Math.max(state.clockMs, command.timeMs);
     const steps = execution.finish(this.#noteChange);
     if (!execution.isLarge) return this.#end(running, state.waits.toEnd(steps));
     // Watchers must not see a part of a revision. They read it from the store when it is complete.
-    this.#writing = { steps, revision, lastSerial: state.leases.lastSerial, listener: events.listener };
+    this.writing = { steps, revision, lastSerial: state.leases.lastSerial, listener: events.listener };
     events.listener = undefined;
     return undefined;
   }
 
   #write(running: Running, { steps, revision, listener }: Writing): Result | undefined {
-    const { store } = this.#state;
+    const { store } = this.state;
     // Pause as soon as the memtable gets full, because a whole slice of long keys would have 48 MiB.
     const wasAtLimit = store.isAtLimit;
-    for (; this.#stepsLeft > 0 && !this.#state.waits.isWaiting; this.#stepsLeft--) {
+    for (; this.#stepsLeft > 0 && !this.state.waits.isWaiting; this.#stepsLeft--) {
       const { done, value } = steps.next();
       if (done !== true && store.isAtLimit !== wasAtLimit) break;
       if (done !== true) continue;
-      this.#writing = undefined;
-      this.#state.events.listener = listener;
+      this.writing = undefined;
+      this.state.events.listener = listener;
       listener?.replaced(revision);
       return this.#end(running, value);
     }
