@@ -35,6 +35,8 @@ export interface QueuedWrite extends Linked<QueuedWrite> {
    * because the servers apply the later writes of its session only after it.
    */
   isAbandoned: boolean;
+  /** True once the caller has got a result or an error. */
+  isSettled: boolean;
 }
 
 /** A series of writes from one client. Each write has a sequence number, so that the servers can recognize a retry. */

@@ -1,5 +1,6 @@
 import type { Failure, Reply } from "../../api/call-reply.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -66,6 +67,12 @@ const toldMsMax = 4 * attemptTimeoutMs;
  * Each write belongs to a session: a series of writes with the numbers 1, 2, 3 and so on. The servers apply the writes of
  * a session only in this order. A write that fails without reaching the Raft log leaves a gap in the numbers, which would
  * block all later writes. The queue therefore moves the later writes to a new session.
+ *
+ * The invariants, which this file asserts:
+ *
+ * 1. The numbers of a session rise in the order of the queue.
+ * 2. An attempt is closed at most once, so `openAttempts` is never negative.
+ * 3. A call settles once: when its write is abandoned, or else when it leaves the queue.
  */
 export class WriteQueue {
   readonly #options: WriteQueueOptions;
@@ -135,7 +142,7 @@ export class WriteQueue {
   write(asked: WriteRequest): QueuedWrite | undefined {
     const { name, timeoutMs } = asked;
     if (this.#isClosed) {
-      fail(asked, new KVError("not-done", "Closed", `Cannot ${name}: the client is closed`));
+      fail(newWrite(asked, 0), new KVError("not-done", "Closed", `Cannot ${name}: the client is closed`));
       return undefined;
     }
     const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
@@ -196,6 +203,11 @@ export class WriteQueue {
   #send(write: QueuedWrite): void {
     const { clock, search } = this.#options;
     const session = this.#join(write);
+    const { previous } = write;
+    assert(
+      session === unnumbered || previous?.session !== session || previous.sequence < write.sequence,
+      "the numbers of a session rise",
+    );
     if (write === this.#lastChange) this.#lastChange = undefined;
     const end = search.current;
     this.#inFlight++;
@@ -308,6 +320,7 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
+    assert(write.openAttempts >= 0, "an attempt is closed at most once");
     // No server keeps the result of an unnumbered read, so a long one needs a longer attempt.
     if (session === unnumbered && (reply.isLate || reply.code === "ErrBusy")) write.attemptMs *= 2;
     // Each retry resends all queued writes and increments `#round`. If this attempt was sent before the latest retry, that
@@ -373,15 +386,16 @@ export class WriteQueue {
   #refused(write: QueuedWrite, failure: Failure): void {
     this.#window = 1;
     const session = write.session!;
-    this.#remove(write);
     if (!mayBeApplied(write)) {
       if (!write.isAbandoned) fail(write, refusalError(failure));
+      this.#remove(write);
       return this.#renew(session, write.sequence);
     }
     // The server refused this attempt, but an earlier attempt may have put the write into the log, for example on a server
     // with higher limits. So reject the write with the outcome `unknown`. Do the same for every other write of this session
     // that may have been applied.
     giveUp(write, failure.code, failure.text);
+    this.#remove(write);
     for (const other of this.#queue) {
       if (other.session !== session || !mayBeApplied(other)) continue;
       giveUp(other, failure.code, "an earlier write was refused, and its outcome is unknown");
@@ -416,6 +430,7 @@ export class WriteQueue {
   }
 
   #remove(write: QueuedWrite): void {
+    assert(write.isSettled, "a call has settled when its write leaves the queue");
     if (this.#unsent === write) this.#unsent = write.next;
     this.#queue.remove(write);
   }
@@ -478,6 +493,7 @@ function newWrite({ name, change, read, resolve }: WriteRequest, deadlineMs: num
     sequence: 0,
     openAttempts: 0,
     isAbandoned: false,
+    isSettled: false,
     previous: undefined,
     next: undefined,
     isListed: false,
@@ -500,9 +516,9 @@ function mayBeApplied({ openAttempts, session }: QueuedWrite): boolean {
 
 /** Resolves or rejects the promise of a write, according to the status in the server's answer. */
 function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }): void {
-  const { name, change, resolve } = write;
-  if (reply.status === "OK") resolve(reply.payload);
-  else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
+  const { name, change } = write;
+  if (reply.status === "OK") settle(write, reply.payload);
+  else if (reply.status === "ErrNoKey" && change.type === "delete") settle(write, false);
   else if (reply.status === "ErrResultGone") answerWithoutResult(write, reply.revision, reply.rest);
   else
     fail(
@@ -517,13 +533,13 @@ function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }):
 
 /** An earlier attempt has applied the write. The call succeeds if it needs no more than the revision and the branches. */
 function answerWithoutResult(write: QueuedWrite, revision: number, branches: Bytes): void {
-  const { name, change, read, resolve } = write;
+  const { name, change, read } = write;
   if (change.type !== "transaction") return fail(write, resultGone(name, revision, undefined));
   try {
-    resolve(read(new ByteReader(branches), { term: 0, revision }));
+    settle(write, read(new ByteReader(branches), { term: 0, revision }));
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    if (change.ignoresResults === true) return resolve(revision);
+    if (change.ignoresResults === true) return settle(write, revision);
     const branch = branches[change.isGuard === true ? 2 : 0];
     fail(write, resultGone(name, revision, branch === undefined ? undefined : branch === 1));
   }
@@ -539,6 +555,12 @@ function giveUp(write: QueuedWrite, code: string, why: string): void {
 }
 
 /** A write keeps no function to reject it, because hundreds of thousands of writes may wait. */
-function fail({ change, resolve }: Pick<QueuedWrite, "change" | "resolve">, error: KVError): void {
-  resolve(failedCall(withKey(error, soleKeyOf(change))));
+function fail(write: QueuedWrite, error: KVError): void {
+  settle(write, failedCall(withKey(error, soleKeyOf(write.change))));
+}
+
+function settle(write: QueuedWrite, result: unknown): void {
+  assert(!write.isSettled, "a call settles once");
+  write.isSettled = true;
+  write.resolve(result);
 }
