@@ -1,5 +1,5 @@
 import type { Scope } from "../env/tasks/scope.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
+import type { StateReader } from "../kv/state-reader.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -17,12 +17,12 @@ const restFactor = 4;
  */
 export class KeyCount {
   readonly #scope: Scope;
-  readonly #machine: StateMachine;
+  readonly #machine: StateReader;
   #last: { readonly count: number; readonly revision: number } | undefined;
   #running: { count: number; next: Bytes; readonly revision: number; readonly beganMs: number } | undefined;
   #restUntilMs = 0;
 
-  constructor(scope: Scope, machine: StateMachine) {
+  constructor(scope: Scope, machine: StateReader) {
     this.#scope = scope;
     this.#machine = machine;
   }

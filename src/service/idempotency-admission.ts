@@ -5,9 +5,11 @@ import type { LogCommand } from "../wire/log-command.ts";
 import { idempotencyLifeMs } from "../wire/state-limits.ts";
 import type { Problem } from "./command-limits.ts";
 
+type Sources = Pick<Replica, "machine" | "memberMemory" | "time">;
+
 /** Whether the command repeats a request that was applied, so that no limit on new data concerns it. */
 export function isRepeat(
-  { machine, time }: Replica,
+  { machine, time }: Sources,
   { idempotency }: LogCommand,
   principal: number,
 ): boolean {
@@ -22,7 +24,7 @@ export function isRepeat(
  * take half of the table, and the others always find room.
  */
 export function idempotencyProblemOf(
-  { machine, memberMemory, time }: Replica,
+  { machine, memberMemory, time }: Sources,
   command: LogCommand,
   principal: number,
 ): Problem | undefined {

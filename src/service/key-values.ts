@@ -4,7 +4,7 @@ import { backoffMs } from "../env/tasks/backoff.ts";
 import { sleep, withTimeout } from "../env/tasks/waits.ts";
 import { beginsWithJump } from "../kv/history/restored-revision.ts";
 import type { Result } from "../kv/result.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
+import type { StateReader } from "../kv/state-reader.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -47,6 +47,8 @@ import type { RequestProcessor } from "./request-processor.ts";
 import type { Watcher, WatchSink } from "./watch/watcher.ts";
 import type { Watches } from "./watch/watches.ts";
 
+type Sources = Pick<Replica, "clock" | "forwarding" | "machine" | "raft">;
+
 /** Every answer has the revision of the state that gave it. For a write, that is the revision after the write. */
 export interface Answer {
   readonly revision: number;
@@ -80,7 +82,7 @@ const ownWriteMsMax = 500;
 export class KeyValues {
   readonly #clock: Clock;
   readonly #service: RequestProcessor;
-  readonly #machine: StateMachine;
+  readonly #machine: StateReader;
   readonly #raft: Pick<Raft, "term" | "leader">;
   readonly #forwarding: Replica["forwarding"];
   /**
@@ -89,7 +91,7 @@ export class KeyValues {
    */
   #answeredRevision = 0;
 
-  constructor(service: RequestProcessor, { clock, machine, raft, forwarding }: Replica) {
+  constructor(service: RequestProcessor, { clock, machine, raft, forwarding }: Sources) {
     this.#clock = clock;
     this.#service = service;
     this.#machine = machine;

@@ -6,6 +6,8 @@ import type { LogCommand } from "../wire/log-command.ts";
 import { operationsOf } from "../wire/work.ts";
 import type { Problem } from "./command-limits.ts";
 
+type Sources = Pick<Replica, "clock" | "driver" | "log" | "machine" | "memberMemory">;
+
 /** New leases and their first keys may exceed the limit by this part. */
 const beginningsPart = 1 / 32;
 const logEveryMs = 60_000;
@@ -15,13 +17,13 @@ const logEveryMs = 60_000;
  * lease cannot be refused, so its beginning is.
  */
 export class LeaseAdmission {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   /** What the proposed commands that are not applied yet may add. */
   readonly #inFlight = new Queue<{ readonly index: number; readonly bytes: number }>();
   #inFlightBytes = 0;
   #loggedAtMs = -Infinity;
 
-  constructor(replica: Replica) {
+  constructor(replica: Sources) {
     this.#replica = replica;
   }
 

@@ -4,7 +4,7 @@ import type { Pin } from "../kv/pinned/pin.ts";
 import { QuerySink, type RowSink } from "../kv/query-sink.ts";
 import type { Result } from "../kv/result.ts";
 import type { ScanProgress, SliceLimits } from "../kv/scan.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
+import type { StateReader } from "../kv/state-reader.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
@@ -33,7 +33,7 @@ export class QueryReader {
   revision = 0;
   /** Whether this member must answer the query itself, because the result was too large for the leader to send. */
   isLocal = false;
-  readonly #machine: StateMachine;
+  readonly #machine: StateReader;
   readonly #source: ClientConnection;
   /** The memory reservation for the rows that are held for sorting. */
   readonly #memory: Reservation;
@@ -46,7 +46,7 @@ export class QueryReader {
 
   /** `schedule` has the service call `advance`, and resolves after that. */
   constructor(
-    machine: StateMachine,
+    machine: StateReader,
     query: Query,
     source: ClientConnection,
     schedule: (reader: QueryReader) => Promise<unknown>,

@@ -14,6 +14,11 @@ import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "
 import { stranded } from "./watch/watches.ts";
 import type { WriteProcessor } from "./write-processor.ts";
 
+type Sources = Pick<
+  Replica,
+  "clock" | "config" | "driver" | "freshness" | "history" | "machine" | "servedRole" | "space" | "time"
+>;
+
 /** A standby that lags more refuses linearizable reads at once, and their callers try again. */
 const standbyLagMsMax = 3_000;
 /**
@@ -36,7 +41,7 @@ interface Behind {
  * iteration share one ReadIndex round.
  */
 export class ReadProcessor {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   readonly #requests: RequestContext;
   readonly #writes: WriteProcessor;
   /**
@@ -64,7 +69,7 @@ export class ReadProcessor {
   /** The number of reads that wait for their ReadIndex round, or for this node to apply the resulting index. */
   #waitingReads = 0;
 
-  constructor(replica: Replica, requests: RequestContext, writes: WriteProcessor) {
+  constructor(replica: Sources, requests: RequestContext, writes: WriteProcessor) {
     this.#replica = replica;
     this.#requests = requests;
     this.#writes = writes;

@@ -8,13 +8,15 @@ import { type ReadOwner, ReadTask } from "./read-task.ts";
 import type { RequestContext } from "./request-context.ts";
 import { slicedBytesMax } from "./service-limits.ts";
 
+type Sources = Pick<Replica, "clock" | "driver" | "history" | "machine" | "time">;
+
 /**
  * Holds every read from the moment at which the state is recent enough for it until it is answered. A task is in exactly one
  * place: in line for a slice, or set aside as its last `ReadProgress` says. Ranges and transactions have a line and a share
  * of the iteration of their own, so that they do not delay reads of single keys.
  */
 export class ReadQueue implements ReadOwner {
-  readonly replica: Replica;
+  readonly replica: Sources;
   readonly requests: RequestContext;
   readonly overdueKeys = new OverdueKeys();
   readonly sliceTime: TimeShare;
@@ -31,7 +33,7 @@ export class ReadQueue implements ReadOwner {
   readonly #pinned = new Map<ReadTask, number>();
   #pinnedBytes = 0;
 
-  constructor(replica: Replica, requests: RequestContext) {
+  constructor(replica: Sources, requests: RequestContext) {
     const { clock } = replica;
     this.replica = replica;
     this.requests = requests;

@@ -24,6 +24,8 @@ import type { OverdueKeys } from "./overdue-keys.ts";
 import type { RequestContext } from "./request-context.ts";
 import { listBytesMax, pageBytesMax } from "./service-limits.ts";
 
+type Sources = Pick<Replica, "clock" | "driver" | "history" | "machine" | "time">;
+
 /**
  * Where a read stands after a slice.
  * - `done`: it is answered or refused.
@@ -36,7 +38,7 @@ export type ReadProgress = "done" | "paused" | "full" | "overdue" | "cold";
 
 /** The queue, as its tasks see it. */
 export interface ReadOwner {
-  readonly replica: Replica;
+  readonly replica: Sources;
   readonly requests: RequestContext;
   readonly overdueKeys: OverdueKeys;
   readonly sliceTime: TimeShare;

@@ -1,5 +1,5 @@
 import { renewerRights } from "../kv/commands/renew.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
+import type { StateReader } from "../kv/state-reader.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
 import type { LogCommand } from "../wire/log-command.ts";
@@ -39,7 +39,7 @@ const harmlessChanges: ReadonlySet<UserChange["type"]> = new Set([
  * all entries of earlier terms, so it has proposed every entry between its state and a renewal, and noted it here.
  */
 export class RenewalForecast {
-  readonly #machine: StateMachine;
+  readonly #machine: StateReader;
   /**
    * The proposed entries that can affect renewals, in log order. Nearly all are applied as soon as they commit, and dropped
    * unread.
@@ -51,7 +51,7 @@ export class RenewalForecast {
   #enableIndex = 0;
   #appliedIndex = 0;
 
-  constructor(machine: StateMachine) {
+  constructor(machine: StateReader) {
     this.#machine = machine;
   }
 

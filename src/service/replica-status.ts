@@ -8,6 +8,22 @@ import type { Member } from "../replica/members/members.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ChangeOrigin } from "../wire/history/origin.ts";
 
+type Sources = Pick<
+  Replica,
+  | "addresses"
+  | "driver"
+  | "freshness"
+  | "identity"
+  | "keyCount"
+  | "leaderAddress"
+  | "machine"
+  | "members"
+  | "quota"
+  | "raft"
+  | "reports"
+  | "time"
+>;
+
 export interface PeerAnswer {
   readonly member: Member;
   /** The status as JSON. */
@@ -16,9 +32,9 @@ export interface PeerAnswer {
 
 /** What a port may know of its replica. No answer here needs a leader. */
 export class ReplicaStatus {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
 
-  constructor(replica: Replica) {
+  constructor(replica: Sources) {
     this.#replica = replica;
   }
 

@@ -21,6 +21,11 @@ import {
   snapshotsMax,
 } from "./service-limits.ts";
 
+type Sources = Pick<
+  Replica,
+  "clock" | "config" | "driver" | "machine" | "persister" | "raft" | "space" | "store"
+>;
+
 /** One request, which gets one answer. */
 export interface SnapshotCaller<Answer> {
   /** The caller's connection. `Snapshots.left` gets this object when the connection ends. */
@@ -95,7 +100,7 @@ export class Snapshots {
   /** What the last snapshot in etcd's format has left out. etcd's API cannot tell the client, so the status shows it. */
   warnings: readonly string[] = [];
   readonly #clock: Clock;
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   readonly #limits: Pick<Limits, "transferBytesPerSecond">;
   readonly #problemOfBackup: () => string | undefined;
   readonly #readings = new Map<number, Reading>();
@@ -111,7 +116,7 @@ export class Snapshots {
   #isStopped = false;
 
   /** `problemOfBackup` says why this server cannot afford a snapshot for a client now. */
-  constructor(replica: Replica, problemOfBackup: () => string | undefined) {
+  constructor(replica: Sources, problemOfBackup: () => string | undefined) {
     const [{ clock }, { limits }] = [replica, replica.config];
     this.#clock = clock;
     this.#replica = replica;

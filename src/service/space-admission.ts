@@ -15,6 +15,8 @@ import type { Problem } from "./command-limits.ts";
 import { longestNameOf, nameBytesOf, writesFromState } from "./needs-space.ts";
 import { freeingSpace } from "./request-context.ts";
 
+type Sources = Pick<Replica, "clusterSpace" | "driver" | "space" | "store" | "time">;
+
 /** Smaller values are not worth tracking until they are applied. */
 const trackedBytesMin = 4096;
 
@@ -25,11 +27,11 @@ const noSpaceAtVoters: Problem = {
 
 /** Takes the disk space for the commands that a leader is about to propose. */
 export class SpaceAdmission {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   /** The largest value that a key may get from the entries up to `index`. The store does not show it yet. */
   readonly #unapplied = { bytes: 0, index: 0 };
 
-  constructor(replica: Replica) {
+  constructor(replica: Sources) {
     this.#replica = replica;
   }
 

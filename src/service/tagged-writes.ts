@@ -24,6 +24,8 @@ import type { Login } from "../wire/users/login.ts";
 import type { Caller, ClientConnection, RefusalFacts } from "./caller.ts";
 import type { WriteProcessor } from "./write-processor.ts";
 
+type Sources = Pick<Replica, "boots" | "clock" | "driver" | "machine" | "raft">;
+
 /** A write waits at most this long for an election, and for the writes before it. This member may be far behind. */
 const holdMsMax = 1000;
 /** A write with less time is not held, because a hold ends only at a tick. */
@@ -39,7 +41,7 @@ interface Write {
 }
 
 export class TaggedWrites {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   readonly #writes: WriteProcessor;
   #origin: Bytes | undefined;
   /** The attempts whose outcome is open, by their numbers, in the order in which they were sent. */
@@ -51,7 +53,7 @@ export class TaggedWrites {
   #held: Write[] = [];
   #isStopped = false;
 
-  constructor(replica: Replica, writes: WriteProcessor) {
+  constructor(replica: Sources, writes: WriteProcessor) {
     this.#replica = replica;
     this.#writes = writes;
   }

@@ -2,13 +2,15 @@ import { ServiceError } from "../api/service-error.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { FeatureLevel } from "../wire/feature-level.ts";
 
+type Sources = Pick<Replica, "driver" | "levelRaiser" | "machine" | "raft" | "scope">;
+
 const pollEveryMs = 10;
 
 /** The finalization of an upgrade by an operator. */
 export class Upgrades {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
 
-  constructor(replica: Replica) {
+  constructor(replica: Sources) {
     this.#replica = replica;
   }
 

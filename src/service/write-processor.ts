@@ -33,11 +33,31 @@ import { SpaceAdmission } from "./space-admission.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 import { WritePacer } from "./write-pacer.ts";
 
+type Sources = Pick<
+  Replica,
+  | "clock"
+  | "clusterSpace"
+  | "config"
+  | "driver"
+  | "expiry"
+  | "levelRaiser"
+  | "log"
+  | "machine"
+  | "memberMemory"
+  | "members"
+  | "quota"
+  | "raft"
+  | "servedRole"
+  | "space"
+  | "store"
+  | "time"
+>;
+
 const leaderBusyText = "The leader transfers its leadership, or too many writes wait; try again in a moment";
 
 /** Checks the commands of clients, proposes them, and answers each when its entry is applied. */
 export class WriteProcessor {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   readonly #requests: RequestContext;
   readonly #waiters = new Waiters<Proposer>();
   readonly #forecast: RenewalForecast;
@@ -52,7 +72,7 @@ export class WriteProcessor {
   /** The last entry of this leader that makes the cluster a primary. */
   #promotionIndex = 0;
 
-  constructor(replica: Replica, requests: RequestContext) {
+  constructor(replica: Sources, requests: RequestContext) {
     this.#replica = replica;
     this.#requests = requests;
     this.#forecast = new RenewalForecast(replica.machine);

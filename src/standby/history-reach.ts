@@ -1,5 +1,5 @@
 import type { History } from "../config/config.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
+import type { StateReader } from "../kv/state-reader.ts";
 
 interface Sample {
   readonly atMs: number;
@@ -14,10 +14,10 @@ const spanMsMin = 1_000;
 
 /** Estimates how far back the history reaches at the present rate of writes. */
 export class HistoryReach {
-  readonly #machine: Pick<StateMachine, "revision" | "historyBytes">;
+  readonly #machine: Pick<StateReader, "revision" | "historyBytes">;
   #samples: Sample[] = [];
 
-  constructor(machine: Pick<StateMachine, "revision" | "historyBytes">) {
+  constructor(machine: Pick<StateReader, "revision" | "historyBytes">) {
     this.#machine = machine;
   }
 

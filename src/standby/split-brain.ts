@@ -2,7 +2,7 @@
 
 import type { SideSummary } from "../api/calls/standby.ts";
 import { revisionsAhead } from "../kv/history/restored-revision.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
+import type { StateReader } from "../kv/state-reader.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { RoleRecord } from "../wire/standby/role-record.ts";
 
@@ -19,7 +19,7 @@ export function wasForced({ promotion, attempt }: RoleRecord): boolean {
   return promotion?.isForced ?? attempt === undefined;
 }
 
-export function summarize(machine: StateMachine): SideSummary {
+export function summarize(machine: StateReader): SideSummary {
   const { revision, compactRevision } = machine;
   try {
     return { revision, compactRevision, wallMs: machine.originOf(revision).timeMs };

@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
-import type { StateMachine } from "../../kv/state-machine.ts";
+import type { StateReader } from "../../kv/state-reader.ts";
 import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
@@ -28,7 +28,7 @@ export interface MemberBootsOptions {
   readonly dialect: Dialect | undefined;
   readonly directory: DataDirectory;
   readonly raft: Raft;
-  readonly machine: StateMachine;
+  readonly machine: StateReader;
   readonly driver: () => Driver;
   readonly silenceMs: number;
   readonly isMember: (nodeId: NodeId) => boolean;

@@ -1,4 +1,4 @@
-import type { StateMachine } from "../../kv/state-machine.ts";
+import type { StateReader } from "../../kv/state-reader.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { decodeLogMembers } from "../datadir/data-directory.ts";
@@ -9,7 +9,7 @@ import { type Members, noMembers, removedMax, wasRemoved } from "./members.ts";
 
 interface Neighbours extends MemberContext {
   readonly raft: Raft;
-  readonly machine: StateMachine;
+  readonly machine: StateReader;
   readonly late: () => {
     readonly addresses: Record<"addressOf" | "clientAddressOf", (member: Member) => string>;
   };
@@ -117,7 +117,7 @@ export class KnownMembers {
 
 /** Returns the member list that the state machine has stored. Throws a KvraftError if the list cannot be read. */
 export function storedMembers(
-  { configuration }: Pick<StateMachine, "configuration">,
+  { configuration }: Pick<StateReader, "configuration">,
   dataDir: string,
 ): Members {
   return configuration === undefined ? noMembers : decodeLogMembers(configuration, dataDir);

@@ -8,7 +8,12 @@ import { titleOf } from "./profile.ts";
  * Explains why there is no leader although a majority of servers runs: some were added as voters, but are still learners.
  * Returns "" in any other case. The text avoids "this server", because a server that waits to join shows it too.
  */
-export function lateVoterProblemOf({ raft, members, peers, identity }: Replica): string {
+export function lateVoterProblemOf({
+  raft,
+  members,
+  peers,
+  identity,
+}: Pick<Replica, "raft" | "members" | "peers" | "identity">): string {
   const { inForce } = members;
   const late = recordsOf(inForce).filter(({ wantsVote }) => wantsVote);
   const isThere = (id: NodeId): boolean => id === identity.nodeId || peers.all.get(id)?.isReachable === true;

@@ -16,17 +16,19 @@ import { operationsIn } from "./heavy-hitters.ts";
 import { addLoad, eachLoadTable, pastLoadOf, trimmedLoad } from "./load-history.ts";
 import { largestHolders } from "./watch-holders.ts";
 
+type Sources = Pick<Replica, "identity" | "machine" | "members" | "peers">;
+
 const answerMsMax = 1_000;
 /** A prefix is left out if a longer one has this share of its load. */
 const explainedShare = 0.95;
 
 /** Adds up the load of all members. It needs no leader. */
 export class ClusterActivity {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   readonly #own: ActivityCounter;
   readonly #watches: Pick<Watches, "count" | "holders">;
 
-  constructor(replica: Replica, own: ActivityCounter, watches: Pick<Watches, "count" | "holders">) {
+  constructor(replica: Sources, own: ActivityCounter, watches: Pick<Watches, "count" | "holders">) {
     this.#replica = replica;
     this.#own = own;
     this.#watches = watches;

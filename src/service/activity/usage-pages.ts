@@ -9,6 +9,8 @@ import type { Authorizer } from "../access/authorizer.ts";
 import type { AsyncCaller } from "../attempts.ts";
 import type { KeyValues } from "../key-values.ts";
 
+type Sources = Pick<Replica, "clock" | "driver" | "quota" | "store">;
+
 const waitingMax = 16;
 const pageSlicesMax = 64;
 /** A page ends this long after its request was admitted, so that a slow disk or a queue does not make it late. */
@@ -16,14 +18,14 @@ const pageMsMax = 100;
 
 /** Measures the space of keys for all clients together, in one slice for each iteration of the event loop. */
 export class UsagePages {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   readonly #db: KeyValues;
   readonly #authorizer: Authorizer;
   readonly #separators: Bytes;
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
-  constructor(replica: Replica, db: KeyValues, authorizer: Authorizer, keySeparators: string) {
+  constructor(replica: Sources, db: KeyValues, authorizer: Authorizer, keySeparators: string) {
     this.#replica = replica;
     this.#db = db;
     this.#authorizer = authorizer;

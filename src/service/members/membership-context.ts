@@ -7,12 +7,29 @@ import type { Profile } from "../../replica/members/profile.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 
+type Sources = Pick<
+  Replica,
+  | "addresses"
+  | "clock"
+  | "driver"
+  | "identity"
+  | "leaderAddress"
+  | "levelRaiser"
+  | "members"
+  | "peers"
+  | "persister"
+  | "raft"
+  | "reports"
+  | "time"
+  | "writeMs"
+>;
+
 /** What the parts of `MemberService` share. */
 export interface MembershipContext {
   readonly clock: Clock;
   readonly env: Pick<Env, "random32">;
   readonly config: ServerConfig;
-  readonly replica: Replica;
+  readonly replica: Sources;
   readonly authorizer: Authorizer;
   /** This node's configured addresses and name, and the highest feature level that it supports. */
   readonly profile: Profile;

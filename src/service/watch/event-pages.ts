@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import { shareMs, TimeShare } from "../../env/scheduler.ts";
-import type { StateMachine } from "../../kv/state-machine.ts";
+import type { StateReader } from "../../kv/state-reader.ts";
 import { advice } from "../../lib/advice.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -30,13 +30,13 @@ const alignedRevisions = 128;
 export class EventPages {
   readonly #clock: Clock;
   readonly #pageTime: TimeShare;
-  readonly #machine: StateMachine;
+  readonly #machine: StateReader;
   readonly #recent: RecentEvents;
   readonly #shared = new SharedPages();
   readonly #last = new LastRecords();
   #empty: EventPage = { events: [], upTo: 0 };
 
-  constructor(clock: Clock, machine: StateMachine, recent: RecentEvents) {
+  constructor(clock: Clock, machine: StateReader, recent: RecentEvents) {
     this.#clock = clock;
     this.#pageTime = new TimeShare(clock, shareMs.eventPage);
     this.#machine = machine;

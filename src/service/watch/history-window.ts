@@ -1,4 +1,4 @@
-import type { StateMachine } from "../../kv/state-machine.ts";
+import type { StateReader } from "../../kv/state-reader.ts";
 import type { RowPlace } from "../../wire/history/event.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import { keptEvent } from "./recent-events.ts";
@@ -25,7 +25,7 @@ export class HistoryWindow {
    * Loads about `windowBytes` of events from the store, starting at `from`. The events of that revision must exist. Throws
    * a KvraftError if the store cannot be read.
    */
-  constructor(machine: StateMachine, index: BucketIndex, from: Watcher) {
+  constructor(machine: StateReader, index: BucketIndex, from: Watcher) {
     const bytesMax = Math.min(from.scale, timeScaleMax) * windowBytes;
     this.#from = { revision: from.revision, part: from.part };
     this.#lastBucket = index.lastNumber;

@@ -41,6 +41,11 @@ import {
 } from "./watch-limits.ts";
 import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
 
+type Sources = Pick<
+  Replica,
+  "clock" | "config" | "driver" | "freshness" | "history" | "log" | "machine" | "servedRole"
+>;
+
 interface Access {
   readonly authorizer: Authorizer;
   afterBarrier(run: AfterBarrier): void;
@@ -80,7 +85,7 @@ const firstChange = 2;
  *   so that they can share the next page.
  */
 export class Watches implements HistoryListener {
-  readonly #replica: Replica;
+  readonly #replica: Sources;
   readonly #access: Access;
   readonly #sources = new Map<ClientConnection, SourceWatchers>();
   readonly #index = new BucketIndex();
@@ -116,7 +121,7 @@ export class Watches implements HistoryListener {
    */
   #checkedRevision = 0;
 
-  constructor(replica: Replica, access: Access) {
+  constructor(replica: Sources, access: Access) {
     this.#replica = replica;
     this.#access = access;
     this.#time = new TimeShare(replica.clock, shareMs.watchers);
