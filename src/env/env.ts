@@ -38,6 +38,8 @@ export interface Env {
   readonly collectIfGrown?: () => void;
   /** A replacement for the real password hashing (argon2id), for tests and simulations that run in virtual time. */
   readonly passwords?: Passwords;
+  /** A replacement for the random names of the server's own clients, so that a simulation repeats. */
+  readonly newName?: () => string;
   /** A replacement for the real client of gRPC, with which a standby calls etcd. */
   readonly grpc?: GrpcDialer;
   /** Returns 32 unpredictable bits. Used to generate the node's ids and secrets, and to seed its pseudo-random numbers. */

@@ -13,7 +13,7 @@ import type { Services } from "./services.ts";
 /** All that a port gets from its server. */
 export interface PortHost<Settings> {
   readonly settings: Settings;
-  readonly env: Pick<Env, "clock" | "net" | "collect" | "random32">;
+  readonly env: Pick<Env, "clock" | "net" | "collect" | "random32" | "newName">;
   readonly tls: ReloadableTls | undefined;
   readonly dataDir: string;
   /** The setting `etcd.dialect`, which chooses the wording of the advice in error messages. */

@@ -60,9 +60,10 @@ export class LocalClients {
   #open(name: string, access: Access, remote: string): Kept {
     if (this.#scope.isClosed) throw busy("this server is stopping");
     if (this.#kept.size >= clientsMax) this.#makeRoom();
-    const { clock } = this.#host.env;
+    const { clock, newName } = this.#host.env;
     const env = {
       clock,
+      ...(newName && { newName }),
       net: localDialer(clock, access.login === undefined ? "the HTTP port" : remote, (socket) =>
         this.#host.services.accept(socket, access.login, access.readsStale),
       ),

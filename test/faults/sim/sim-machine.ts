@@ -111,6 +111,7 @@ export class SimMachine {
     readonly machines: readonly SimMachine[];
   };
   #isStopping = false;
+  #names = 0;
   readonly #prng: Prng;
   readonly #ended: Ended;
 
@@ -231,6 +232,10 @@ export class SimMachine {
       workers: new SimWorkers(timeline, process, this.disk, this.storeWork),
       ...(this.disk.volumeOf && { fileSystems: fileSystemsOf(process, this.disk.volumeOf) }),
       passwords: quickPasswords(process),
+      newName: () =>
+        Bun.hash(`${this.#world.plan.seed} ${this.name} ${++this.#names}`)
+          .toString(36)
+          .padStart(21, "0"),
       random32: () => this.#prng.u32(),
     };
     this.weather.storeHeldUntilMs = 0;

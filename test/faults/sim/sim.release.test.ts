@@ -145,7 +145,8 @@ test("worlds whose seeds come from this commit keep what is promised", async () 
 
 test("one seed gives one history, and another seed gives another history", async () => {
   const historyOf = async (seed: number) => histories.get(seed) ?? (await mustPass(seed));
-  for (const seed of [3, 5, 11]) {
+  // The last two have HTTP clients, for which the servers open sessions of their own.
+  for (const seed of [3, 5, 11, 2015, 2035]) {
     const first = await historyOf(seed);
     const second = await mustPass(seed);
     expect(second.fingerprint).toBe(first.fingerprint);
