@@ -62,7 +62,7 @@ export function UsersPage({ usersOn, user }: { usersOn: boolean; user: string | 
 
 /** Follows a list. While the answer stays the same, so does the object, and Preact draws nothing. */
 function useList<Answer>(path: string): Loaded<Answer> {
-  const last = useRef<{ text: string; answer: Answer }>();
+  const last = useRef<{ text: string; answer: Answer }>(undefined);
   const load = async (): Promise<Answer> => {
     const response = await request("GET", path);
     const text = await response.clone().text().catch(unreadable);

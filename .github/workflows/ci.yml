@@ -33,7 +33,7 @@ jobs:
     timeout-minutes: 90
     # The tests unpack Debian's packages. They also make namespaces and mounts, which needs root and privileges.
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v7

@@ -25,7 +25,7 @@ jobs:
     timeout-minutes: 240
     # The tests unpack Debian's packages. They also make namespaces, cgroups and loop devices, which needs these options.
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host -v /dev:/dev
     steps:
       - uses: actions/checkout@v7

@@ -78,7 +78,7 @@ jobs:
     timeout-minutes: 60
     # The image takes its C library from Debian's packages.
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v7

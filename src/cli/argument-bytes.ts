@@ -48,7 +48,7 @@ export function escapeBytes(bytes: Bytes): string {
   // An argument in the REPL may have megabytes, so fill one buffer instead of allocating for each byte.
   const units = new Uint16Array(bytes.length);
   let length = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const point = codePointAt(bytes, at);
     if (point > 0xffff) units[length++] = 0xd7c0 + (point >> 10);
     units[length++] = point < 0 ? escapeBase + bytes[at]! : point > 0xffff ? 0xdc00 + (point & 0x3ff) : point;

@@ -26,7 +26,7 @@ export function tokensOf(args: readonly string[], flags: readonly Flag[]): Token
   const takesValue = (name: string): boolean => byName.get(name)?.value !== undefined;
   const tokens: Token[] = [];
   let isAfterDashes = false;
-  for (let next = 0; next < args.length; ) {
+  for (let next = 0; next < args.length;) {
     const index = next++;
     const text = args[index]!;
     const add = (name: string, raw: string, inline?: string): void => {

@@ -36,16 +36,8 @@ export function publishConnection(event: ConnectionEvent): void {
   connections?.publish(event);
 }
 
-/** A tracing channel has `hasSubscribers` itself only from Node.js 20.13 on. */
 function isTraced(): boolean {
-  return (
-    calls !== undefined &&
-    (calls.start.hasSubscribers ||
-      calls.end.hasSubscribers ||
-      calls.asyncStart.hasSubscribers ||
-      calls.asyncEnd.hasSubscribers ||
-      calls.error.hasSubscribers)
-  );
+  return calls?.hasSubscribers === true;
 }
 
 /** Runs a call, and publishes its start and its end. */

@@ -1,6 +1,6 @@
 /**
  * Keeps the digits that a JavaScript number cannot hold, such as those of a 64-bit id, when a JSON value is read, changed
- * and written again. The reviver of `JSON.parse` gets no source text on Node.js 20, so this file finds the numbers itself.
+ * and written again.
  */
 import { shown } from "./arguments/given-options.ts";
 import { isContainer, type Json, partOf } from "./json-values.ts";

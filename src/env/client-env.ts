@@ -20,11 +20,11 @@ export function realClientEnv(options: { readonly exitsSoon?: boolean } = {}): {
   };
 }
 
-/** Tests a feature of Node.js 20, and not the version, so that a program with polyfills goes on working. */
+/** Tests a feature that the client uses, and not the version, so that only a program that would fail is refused. */
 function checkRuntime(): void {
-  if (typeof "".isWellFormed === "function") return;
+  if (typeof Promise.withResolvers === "function") return;
   throw new Error(
-    `Cannot use kvraft's client on Node.js ${process.versions.node}: it needs Node.js 20.5 or later; upgrade Node.js`,
+    `Cannot use kvraft's client on Node.js ${process.versions.node}: it needs Node.js 26 or later; upgrade Node.js`,
   );
 }
 

@@ -84,6 +84,7 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
     reject(new Error(`its process ended with ${child.signalCode ?? `status ${status}`}`));
   });
   promise.then(() => calls.end(new Error("its work is done")), calls.end);
+  // biome-ignore lint/nursery/noMisusedPromises: `finally` waits for the promise.
   const result = promise.finally(async () => {
     clearTimeout(silence);
     child.disconnect();

@@ -11,7 +11,7 @@ export async function runInSlices<Progress, Result>(
   clock: Clock = new BunClock(),
 ): Promise<Result> {
   using own = steps;
-  for (let sliceEndsMs = 0; ; ) {
+  for (let sliceEndsMs = 0; ;) {
     const step = own.next();
     if (step.done) return step.value;
     if (clock.monotonicMs() < sliceEndsMs) continue;

@@ -26,9 +26,7 @@ export interface SpooledFile {
 /** The next `chunk`, or `rowCount` after the last one. A message with neither field tells the thread to give up. */
 type ToThread = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
 type FromThread =
-  | "next"
-  | { readonly warnings: readonly string[] }
-  | { readonly problem: string; readonly code: ErrorCode };
+  "next" | { readonly warnings: readonly string[] } | { readonly problem: string; readonly code: ErrorCode };
 
 /** Starts a thread, which must call `serveSpool` and gets `head` there. */
 export async function spool(
@@ -130,7 +128,7 @@ export async function serveSpool<Head>(
   const source = {
     rowCount: undefined as number | undefined,
     async *[Symbol.asyncIterator]() {
-      for (let next = ask(); ; ) {
+      for (let next = ask(); ;) {
         const [{ chunk, rowCount }] = (await next) as [ToThread];
         source.rowCount = rowCount;
         if (chunk === undefined) return;

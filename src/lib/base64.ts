@@ -1,4 +1,3 @@
-/** This is separate from bytes.ts, which the client library loads, because Node.js 20 lacks `Uint8Array.fromBase64`. */
 import type { Bytes } from "./bytes.ts";
 
 /** Decodes base64, or returns undefined when it is invalid. White space is refused, so that a key has only one spelling. */

@@ -23,8 +23,8 @@ export function crc32Between(bytes: Bytes, start: number, end: number, seed: num
 const shortBytesMax = 96;
 
 /**
- * The runtime's native CRC-32, or a JavaScript fallback before Node.js 20.16. On Bun it avoids node:zlib, because loading
- * that module slows down startup.
+ * The runtime's native CRC-32, or JavaScript in a runtime so old that the client must load to say so. On Bun it avoids
+ * node:zlib, because loading that module slows down startup.
  */
 const fastestCrc32: (bytes: Bytes, seed: number) => number =
   typeof Bun === "undefined"

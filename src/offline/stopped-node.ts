@@ -198,7 +198,7 @@ export class StoppedNode {
   /** Returns the last list of members that the node has, committed or not. */
   readMembers(): Members {
     let newest = this.#machine.configuration;
-    for (let next = this.#index + 1; next <= this.#log.lastIndex; ) {
+    for (let next = this.#index + 1; next <= this.#log.lastIndex;) {
       const entries = this.#log.slice(next, this.#log.lastIndex + 1, sliceBytesMax);
       newest = entries.findLast(({ kind }) => kind === "config")?.data ?? newest;
       next += entries.length;
@@ -229,7 +229,7 @@ export class StoppedNode {
 
   *#replayOn(machine: Replay): Generator<ExaminationProgress> {
     const from = this.#index;
-    for (let index = from; index < this.#target; ) {
+    for (let index = from; index < this.#target;) {
       for (const entry of this.#log.slice(index + 1, this.#target + 1, sliceBytesMax)) {
         machine.apply(entry);
         index = entry.index;
@@ -289,7 +289,7 @@ function replayOf(machine: StateMachine, paused: () => void = () => {}): Replay 
     apply: ({ kind, index, data }) => {
       switch (kind) {
         case "command":
-          for (let result = machine.applyCommand(index, data); result === undefined; ) {
+          for (let result = machine.applyCommand(index, data); result === undefined;) {
             paused();
             result = machine.continueCommand();
           }

@@ -22,7 +22,7 @@ export function* scrubSegment(disk: Disk, owner: LogOwner, segment: StoredSegmen
       batchSeed(owner),
       scrubStepBytes,
     );
-    for (let counted = 0; reader.next(); ) {
+    for (let counted = 0; reader.next();) {
       if (reader.offset - counted < scrubStepBytes) continue;
       yield reader.offset - counted;
       counted = reader.offset;

@@ -1,6 +1,5 @@
 import { type Address, formatAddress } from "../address/address.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import { newPromise } from "../env/new-promise.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import { coalescedMs } from "../env/tasks/coalescing.ts";
 import { assert } from "../lib/assert.ts";
@@ -415,7 +414,7 @@ export class ClientEnd {
    */
   close(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed.promise;
-    this.#closed = newPromise<void>();
+    this.#closed = Promise.withResolvers<void>();
     this.#stopDialling();
     this.#check?.cancel();
     for (const call of this.#calls.takeAll())

@@ -187,7 +187,7 @@ export class KeyValues {
     id?: string,
   ): Promise<Answer & { readonly leases: readonly ListedLease[] }> {
     const leases: ListedLease[] = [];
-    for (let read = leasesRead(id); ; ) {
+    for (let read = leasesRead(id); ;) {
       const { revision, page } = await this.#page(caller, read);
       const { next, leases: some } = decodeLeasePage(page);
       leases.push(...some);

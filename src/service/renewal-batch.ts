@@ -58,7 +58,7 @@ export class RenewalBatch implements Proposer {
   answerEarly(revision: number, ttlOf: (lease: string, principal: number) => number | undefined): void {
     for (const request of this.#requests) {
       const ttlsMs: (number | undefined)[] = [];
-      for (const ids = new ByteReader(request.ids); ids.remaining > 0; )
+      for (const ids = new ByteReader(request.ids); ids.remaining > 0;)
         ttlsMs.push(ttlOf(ids.id(), request.principal));
       if (!request.mayBeUndecided && ttlsMs.includes(undefined)) continue;
       request.early = ttlsMs;

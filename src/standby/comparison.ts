@@ -24,7 +24,7 @@ export async function readRecordPage(host: StandbyHost, revision: number, start:
     bytesMax: 0,
     keys,
   };
-  for (let bytes = 0; read !== undefined && bytes < pageBytes; ) {
+  for (let bytes = 0; read !== undefined && bytes < pageBytes;) {
     const page = await host.range(read);
     for (const { key, record } of page.rows) {
       rows.push({ key, record: record! });

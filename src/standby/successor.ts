@@ -21,7 +21,7 @@ export async function continuesHistory(
 ): Promise<boolean> {
   const { revision } = host.replica.machine;
   try {
-    for (let start: Uint8Array | undefined = emptyBytes; start !== undefined; ) {
+    for (let start: Uint8Array | undefined = emptyBytes; start !== undefined;) {
       if (scope.isClosed) throw notLeading();
       const range = await compareWith(host, successor.page(revision, start), revision, start);
       if (range.differingCount > 0) return false;

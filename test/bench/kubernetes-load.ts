@@ -112,7 +112,7 @@ export class KubernetesLoad {
 
   async #list(pagesMs) {
     const path = this.#listCount++ % 2 === 0 ? leases : pods;
-    for (let next = ""; next !== undefined; ) {
+    for (let next = ""; next !== undefined;) {
       const beganMs = performance.now();
       next = (await this.#send("GET", `${path}?limit=500&continue=${next}`)).metadata.continue;
       pagesMs.push(performance.now() - beganMs);

@@ -31,7 +31,7 @@ function openLog(path: string, bytes: number) {
 
 async function medianMs(once: () => unknown): Promise<number> {
   const latencies = new Latencies();
-  for (const endMs = performance.now() + measureMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + measureMs; performance.now() < endMs;) {
     const startMs = performance.now();
     await once();
     latencies.add(performance.now() - startMs);

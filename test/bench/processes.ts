@@ -44,7 +44,7 @@ const quietShare = 0.1;
 
 /** Waits until the processes together use less than a tenth of a core for `quietMs`, but at most `waitMsMax`. */
 export async function awaitIdle(pids: readonly number[], quietMs: number, waitMsMax: number): Promise<void> {
-  for (const untilMs = performance.now() + waitMsMax; performance.now() < untilMs; ) {
+  for (const untilMs = performance.now() + waitMsMax; performance.now() < untilMs;) {
     const cpuMs = totalCpuMs(pids);
     await Bun.sleep(quietMs);
     if (totalCpuMs(pids) - cpuMs <= quietShare * quietMs) return;

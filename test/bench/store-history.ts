@@ -76,7 +76,7 @@ async function flush(): Promise<void> {
 /** Waits until no merge is under way and none begins. */
 async function settle(): Promise<void> {
   let known = "";
-  for (let quietSinceMs = performance.now(); performance.now() - quietSinceMs < quietMs; ) {
+  for (let quietSinceMs = performance.now(); performance.now() - quietSinceMs < quietMs;) {
     await Bun.sleep(100);
     const mark = directoryMark(directory);
     if (mark !== known || Number(db.getProperty("kvraft.merge-debt-bytes")) > 0)

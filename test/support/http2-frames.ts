@@ -39,7 +39,7 @@ export function framed(message, flag = 0, length = message.length) {
 /** Returns the complete frames. */
 export function parseFrames(bytes) {
   const frames = [];
-  for (let at = 0; at + 9 <= bytes.length; ) {
+  for (let at = 0; at + 9 <= bytes.length;) {
     const end = at + 9 + bytes.readUIntBE(at, 3);
     if (end > bytes.length) break;
     frames.push({

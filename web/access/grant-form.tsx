@@ -31,8 +31,8 @@ function permissionOf(entered: Entered): Permission {
 function requestOf(entered: Entered): object {
   const permission = permissionOf(entered);
   if (entered.kind === "Key" || entered.first !== "") return permission;
-  const { access, endBase64 } = permission;
-  return endBase64 === undefined ? { access, all: true } : { access, endBase64 };
+  const { access } = entered;
+  return "endBase64" in permission ? { access, endBase64: permission.endBase64 } : { access, all: true };
 }
 
 interface GrantProps {

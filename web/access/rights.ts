@@ -40,7 +40,7 @@ function joined(grants: readonly Grant[]): HexRange[] {
 /** Returns the keys that are in both lists. Each list must be sorted, and its ranges must not overlap. */
 function intersections(a: readonly HexRange[], b: readonly HexRange[]): HexRange[] {
   const ranges: HexRange[] = [];
-  for (let atA = 0, atB = 0; atA < a.length && atB < b.length; ) {
+  for (let atA = 0, atB = 0; atA < a.length && atB < b.length;) {
     ranges.push(intersection(a[atA]!, b[atB]!));
     if (a[atA]!.end < b[atB]!.end) atA++;
     else atB++;

@@ -66,6 +66,7 @@ export function rangeOf({ prefix, start = "", end }: Scope): HexRange {
 }
 
 export function intersection(a: HexRange, b: HexRange): HexRange {
+  // biome-ignore lint/complexity/useMathMinMax: the bounds are text.
   return { start: a.start > b.start ? a.start : b.start, end: a.end < b.end ? a.end : b.end };
 }
 

@@ -25,7 +25,7 @@ const spaceLink = (prefix: string) => linkTo("activity", { prefix: prefix || und
 /** Measuring visits every key, so it repeats only when the user asks, and ends when the user leaves. */
 export function SpaceCard({ prefix }: { prefix: string }) {
   const [round, setRound] = useState(0);
-  const running = useRef<AbortController>();
+  const running = useRef<AbortController>(undefined);
   useEffect(() => () => running.current?.abort(), []);
   const { data, error } = useLoad(async () => {
     running.current?.abort();

@@ -32,15 +32,15 @@ export function Treemap({ tiles }: { tiles: readonly Tile[] }) {
   );
   const { children = [] } = treemap<Tile | undefined>().size([width, height])(root);
   return (
-    <div class="treemap" ref={frame} style={{ height }}>
+    <div class="treemap" ref={frame} style={{ height: `${height}px` }}>
       {children.map(({ data, x0, x1, y0, y1 }) => {
         const tile = data!;
         const title = `${tile.label}: ${keysText(tile.keys)}, ${size(tile.liveBytes)} live, ${size(tile.historyBytes)} history`;
         const style = {
           left: `${(100 * x0) / width}%`,
           width: `${(100 * (x1 - x0)) / width}%`,
-          top: y0,
-          height: y1 - y0,
+          top: `${y0}px`,
+          height: `${y1 - y0}px`,
           "--history": `${(100 * tile.historyBytes) / totalOf(tile)}%`,
         };
         return (

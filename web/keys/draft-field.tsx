@@ -22,7 +22,7 @@ interface DraftProps {
 
 export function DraftField({ script, draft, format, change }: DraftProps) {
   const host = useRef<HTMLDivElement>(null);
-  const editor = useRef<CodeEditor>();
+  const editor = useRef<CodeEditor>(undefined);
   const [error, setError] = useState<Error>();
   const { form, text } = draft;
   const language = form === "Hex" ? undefined : (format ?? (/^\s*[{[]/.test(text) ? "JSON" : undefined));

@@ -20,7 +20,7 @@ export async function countOf(scope: Scope): Promise<number> {
 }
 
 export async function* pagesOf(query: Query): AsyncGenerator<Listing, undefined> {
-  for (let next = query; ; ) {
+  for (let next = query; ;) {
     const page = await readKeys<Listing>("kv", next);
     yield page;
     if (page.nextQuery === undefined) return;

@@ -36,7 +36,7 @@ export interface Action extends ActionState {
 export function useAction(): Action {
   const [state, setState] = useState<ActionState>({});
   const isMounted = useIsMounted();
-  const running = useRef<AbortController>();
+  const running = useRef<AbortController>(undefined);
   const stop = (): void => running.current?.abort();
   useLayoutEffect(() => stop, []);
   useWindowEvent("recovery", () => isOutage(state.error) && setState({}));

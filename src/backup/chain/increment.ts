@@ -155,7 +155,7 @@ async function* checkedPieces(
 async function* blocksIn(content: FileParts, from: number, end: number): AsyncGenerator<Bytes> {
   const reader = new PartReader(content);
   await reader.take(from);
-  for (let at = from; at < end; ) {
+  for (let at = from; at < end;) {
     const prefix = new ByteReader(await reader.peek(varintBytesMax));
     const length = prefix.varint();
     at += prefix.offset + length;

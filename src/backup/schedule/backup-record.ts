@@ -94,7 +94,7 @@ export class SharedRecord {
     change: Parameters<SharedRecord["update"]>[0],
     incarnation: string | undefined,
   ): Promise<void> {
-    for (let isDone = false; ; ) {
+    for (let isDone = false; ;) {
       await this.catchUp();
       const next = isDone ? undefined : change(this.value);
       if (next === undefined) return;

@@ -132,7 +132,7 @@ export class OpenChain {
   async #continuePass(): Promise<boolean> {
     const { clock, incrementBytes = defaultIncrementBytes } = this.#parts;
     const share = new TimeShare(clock, shareMs.savedChanges);
-    for (const pass = this.#pass; pass !== undefined && pass === this.#pass; ) {
+    for (const pass = this.#pass; pass !== undefined && pass === this.#pass;) {
       const { done, value: change } = pass.steps.next();
       if (done) return this.#endPass(pass);
       const isFull = change?.kind === "revision" && this.#next.bytes + this.#block.length >= incrementBytes;

@@ -7,9 +7,7 @@ import type { Call, Client, Syntax } from "../context.ts";
 import { spelledTime } from "../import/time.ts";
 
 export type GivenMoment =
-  | { readonly revision: number }
-  | { readonly ageMs: number }
-  | { readonly timeMs: number };
+  { readonly revision: number } | { readonly ageMs: number } | { readonly timeMs: number };
 
 /** A time may lie this many ms in the future, because the clock of this machine may be behind that of the cluster. */
 const aheadMsMax = 60_000;

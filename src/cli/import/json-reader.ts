@@ -52,7 +52,7 @@ export async function* jsonLines(
   for await (const text of reading.options.format === undefined ? unlessConsul(lines, first) : lines) {
     line++;
     // Joining two files can put two records on a line.
-    for (let at = endOfBlanks(text, 0); at < text.length; ) {
+    for (let at = endOfBlanks(text, 0); at < text.length;) {
       const end = (text[at] === 0x7b && endOfValue(text, at)) || text.length;
       const next = endOfBlanks(text, end + Number(text[end] === 0x2c));
       const isCut = next === text.length || text[next] === 0x7b;

@@ -49,7 +49,7 @@ export const openJson: Opener<Bytes> = (json) => {
   if (json[0] === 0x22) return { stored: JSON.parse(fromUtf8(json)), isText: true };
   if (json[0] !== 0x7b || json.length === 2) return { stored: fromUtf8(json), isText: false };
   const members: [string, Bytes][] = [];
-  for (let at = 1; at < json.length; ) {
+  for (let at = 1; at < json.length;) {
     const start = endOfValue(json, at)! + 1;
     const end = endOfValue(json, start)!;
     members.push([JSON.parse(fromUtf8(json.subarray(at, start - 1))), json.subarray(start, end)]);

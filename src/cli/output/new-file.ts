@@ -31,7 +31,7 @@ export class NewFile implements Pick<Output, "send"> {
     // An interrupted export may call `send` after `close`. Do not write: the descriptor may now belong to another file.
     if (this.#isClosed) return false;
     try {
-      for (let at = 0; at < data.length; ) at += fs.writeSync(this.#descriptor, data, at);
+      for (let at = 0; at < data.length;) at += fs.writeSync(this.#descriptor, data, at);
       return true;
     } catch (error) {
       this.#failure = this.#failed(error);

@@ -15,7 +15,7 @@ export function withShortLines(output: Output): Output {
   let [shown, hidden] = [0, 0];
   const shorten = (data: Bytes): Bytes => {
     const parts: Bytes[] = [];
-    for (let start = 0; start < data.length; ) {
+    for (let start = 0; start < data.length;) {
       const lineFeed = data.indexOf(0x0a, start);
       const end = lineFeed === -1 ? data.length : lineFeed;
       let cut = hidden > 0 ? start : Math.min(end, start + lineBytesMax - shown);

@@ -93,7 +93,7 @@ async function watchStatus(context: Context, client: Client, call: Call<"debug">
   const { stdout } = context;
   const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
   await untilStopped(context, async (signal) => {
-    for (let isCheckDue = true; ; ) {
+    for (let isCheckDue = true; ;) {
       const nodes = await client.statusFromHere();
       const text = textOf(nodes, call, stdout.isTerminal);
       const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;

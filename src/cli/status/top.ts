@@ -84,7 +84,7 @@ async function showLive(
   };
   // What was on the screen scrolls away, and the last view stays after Ctrl-C.
   output.write("\n".repeat(height() - 1));
-  for (let lines = fitted(first); !signal.aborted; ) {
+  for (let lines = fitted(first); !signal.aborted;) {
     const text = lines
       .slice(0, height() - 1)
       .map((line) => `\x1b[K${line}\n`)

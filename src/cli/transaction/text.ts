@@ -35,7 +35,7 @@ const allStatements = [...new Set(statements.map(({ name }) => name.split(" ")[0
 export function parseText(text: Bytes, settings: Settings, path: string | undefined): Transaction {
   const reader = new TextReader(settings, new TransactionSource(path));
   let line = 0;
-  for (let start = 0; start <= text.length; ) {
+  for (let start = 0; start <= text.length;) {
     line++;
     while (text[start] === 0x20 || text[start] === 0x09 || text[start] === 0x0d) start++;
     let end = start;

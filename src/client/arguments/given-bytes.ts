@@ -65,12 +65,8 @@ function checkText(what: string, text: string): string {
  * so without this check the client would silently store an empty key or value.
  */
 function checkAttached(what: string, buffer: ArrayBufferLike): void {
-  try {
-    // Node.js 20 lacks `buffer.detached`. Detect a detached buffer with `slice`, which throws for it.
-    if (buffer.byteLength === 0) buffer.slice(0);
-  } catch {
+  if ((buffer as ArrayBuffer).detached)
     throw new TypeError(`Cannot use this buffer as a ${what}: it is detached, its bytes were transferred`);
-  }
 }
 
 /**

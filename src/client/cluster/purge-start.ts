@@ -50,7 +50,7 @@ export async function purgeableRevision(
     const why = `revision ${wanted} does not exist yet; the current revision is ${current}`;
     throw unchanged("refused", "ErrRevision", name, why);
   }
-  for (let behind = skipStandbys ? [] : standbysBehind(role, 0); behind.length > 0; ) {
+  for (let behind = skipStandbys ? [] : standbysBehind(role, 0); behind.length > 0;) {
     onStandbyWait?.(behind);
     try {
       await abandonable(core.scope, name, core.scope.sleep(askEveryMs), limited(Infinity), "");

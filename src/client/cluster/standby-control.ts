@@ -142,7 +142,7 @@ export class StandbyControl {
 
   async #compareAll(options: VerifyOptions): Promise<Verification> {
     let soFar: Verification = { revision: 0, keys: 0, bytes: 0, differingCount: 0, differing: [] };
-    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
+    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined;) {
       const request = { type: "compare", revision: soFar.revision, start } as const;
       const range: ComparedRange = await this.#ask(request, options);
       soFar = {

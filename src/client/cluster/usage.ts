@@ -60,7 +60,7 @@ export async function measureUsage(core: ClientCore, options: UsageOptions): Pro
   const total: NamedSize = { name: prefix, keys: 0, liveBytes: 0, historyBytes: 0 };
   const [bySlash, byOthers] = [new PrefixSums(prefix.length), new PrefixSums(prefix.length)];
   let largest: NamedSize[] = [];
-  for (let place: UsagePlace | undefined; ; ) {
+  for (let place: UsagePlace | undefined; ;) {
     const page: UsagePage = await core.calls.ask(action, adminCalls.usage, { prefix, depth, place }, options);
     for (const sum of page.prefixes) {
       addSize(total, sum);

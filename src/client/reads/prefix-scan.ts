@@ -38,7 +38,7 @@ export class PrefixScan implements AsyncIterable<PrefixRow> {
     const options = this.#options;
     let { start, end } = rangeOf(options);
     let rowsLeft = options.limit ?? Number.MAX_SAFE_INTEGER;
-    for (let limit = scanKeysMin; ; ) {
+    for (let limit = scanKeysMin; ;) {
       const { revision } = this;
       const scan = this.#client.scan({
         ...options,

@@ -135,7 +135,7 @@ export class RangeReads {
     stale?: StaleOptions,
   ): AsyncGenerator<RowPage<Row>, undefined> {
     const ask = this.#pager(read, options, stale);
-    for (let request: Bytes | undefined = rangeReadBytes(asked); request !== undefined; ) {
+    for (let request: Bytes | undefined = rangeReadBytes(asked); request !== undefined;) {
       const page: RowPage<Row> = await ask(request, options.signal);
       yield page;
       request = page.next;

@@ -1,4 +1,3 @@
-import { newPromise } from "../../env/new-promise.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { contestedSliceMs, soleSliceMs } from "../client-limits.ts";
 import type { TransactAttempt } from "./transact-attempt.ts";
@@ -21,7 +20,7 @@ export interface Ticket {
   /** The number of queues in which it is no holder yet. */
   waitsFor: number;
   /** Undefined if the transaction did not have to wait. */
-  admitted: ReturnType<typeof newPromise<void>> | undefined;
+  admitted: PromiseWithResolvers<void> | undefined;
 }
 
 /**
@@ -48,7 +47,7 @@ export class CommitQueues {
       queue.entries.push({ ticket, use });
       admit(queue);
     }
-    if (ticket.waitsFor > 0) ticket.admitted = newPromise();
+    if (ticket.waitsFor > 0) ticket.admitted = Promise.withResolvers();
     return ticket;
   }
 

@@ -86,7 +86,7 @@ export class RevisionReader {
     this.#batch = undefined;
     const found = new Map<string, ScannedRecord>();
     for (const some of inRequests(keys))
-      for (let page = await this.firstPage("get", rangeRead("records", some, 0)); ; ) {
+      for (let page = await this.firstPage("get", rangeRead("records", some, 0)); ;) {
         for (const record of page.rows) found.set(keyAsMapKey(record.key), record);
         if (page.next === undefined) break;
         page = await this.page("get", page.next);

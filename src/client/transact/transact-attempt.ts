@@ -1,4 +1,3 @@
-import { newPromise } from "../../env/new-promise.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { PutLifetime } from "../arguments/given-lifetime.ts";
 import type { ClientCore } from "../client-core.ts";
@@ -23,7 +22,7 @@ export class TransactAttempt {
   readonly #modifications = new Map<string, Promise<unknown>>();
   readonly #reader: RevisionReader;
   readonly #reads = new Set<Promise<unknown>>();
-  readonly #failure = newPromise<never>();
+  readonly #failure = Promise.withResolvers<never>();
   /**
    * - `open`: the function runs.
    * - `returned`: the function has returned. A use of `tx` prevents the commit.
@@ -65,7 +64,7 @@ export class TransactAttempt {
 
   /** Runs a read. Its failure is no unhandled rejection, because the attempt may end before the read is awaited. */
   read<Result>(action: string, run: () => Promise<Result>): Promise<Result> {
-    const { promise, resolve, reject } = newPromise<Result>();
+    const { promise, resolve, reject } = Promise.withResolvers<Result>();
     try {
       this.checkOpen(action);
     } catch (error) {

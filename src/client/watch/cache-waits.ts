@@ -1,4 +1,3 @@
-import { newPromise } from "../../env/new-promise.ts";
 import { Task } from "../../env/tasks/scope.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
@@ -30,7 +29,7 @@ export class CacheWaits {
     checkOptions(name, options, optionsOf.call);
     const rest = { ...options, timeoutMs: timeoutOf(options, this.#context.timeoutMs) };
     if (this.#revision < revision && this.#end === undefined) {
-      const { promise, resolve } = newPromise<void>();
+      const { promise, resolve } = Promise.withResolvers<void>();
       const wait = { revision, resolve };
       this.#waits.add(wait);
       this.#asking.run();

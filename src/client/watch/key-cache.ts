@@ -1,4 +1,3 @@
-import { newPromise } from "../../env/new-promise.ts";
 import { warn } from "../../env/warn.ts";
 import { compareBytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
@@ -48,7 +47,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
   readonly #maxBytes: number;
   readonly #listeners = new Set<(update: WatchUpdate) => void>();
   readonly #closing = new AbortController();
-  readonly #ended = newPromise<Error | undefined>();
+  readonly #ended = Promise.withResolvers<Error | undefined>();
   readonly #records = new Map<string, ScannedRecord>();
   #bytes = 0;
   #revision = 0;
@@ -225,7 +224,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
   ): Promise<void> {
     const { scope, search, delayWarning } = this.#context;
     const range = { ...given, signal: this.#closing.signal };
-    const opened = newPromise<void>();
+    const opened = Promise.withResolvers<void>();
     const setDelay = (reason?: string): void => {
       this.#isConnected = reason === undefined;
       if (this.#isOpen && onDelay !== undefined) notify(scope.clock, onDelay, reason);

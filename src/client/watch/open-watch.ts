@@ -1,4 +1,3 @@
-import { newPromise } from "../../env/new-promise.ts";
 import type { Selection, WatchOrder } from "../../wire/history/watch-messages.ts";
 import { KVError } from "../kv-error.ts";
 import type { CauseOption } from "./delay-warning.ts";
@@ -45,7 +44,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly options: WatchOptions & CauseOption;
   readonly #owner: WatchOwner;
   readonly #selection: Selection;
-  readonly #started = newPromise<number>();
+  readonly #started = Promise.withResolvers<number>();
   /**
    * The first revision whose events the watch delivers. 0 means "not known yet": if the program gave no `from` option, the
    * client must first ask the leader for the current revision.

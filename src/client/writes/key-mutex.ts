@@ -1,4 +1,3 @@
-import { newPromise } from "../../env/new-promise.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { abandonable, type TimedOptions } from "../call-options.ts";
@@ -23,7 +22,7 @@ export class KeyMutex {
   async begin(name: string, key: Bytes, options: TimedOptions): Promise<void> {
     const waiting = this.#waiting.get(keyAsMapKey(key));
     if (waiting === undefined) return void this.#waiting.set(keyAsMapKey(key), []);
-    const turn = newPromise<void>();
+    const turn = Promise.withResolvers<void>();
     waiting.push(turn.resolve);
     const late = "earlier calls of this client for the same key did not end in time";
     try {

@@ -208,7 +208,7 @@ async function applyBatch(
   summary: RollbackSummary,
   stopsAtConflict: boolean,
 ): Promise<number | undefined> {
-  for (let steps = batch; steps.some(isWrite); ) {
+  for (let steps = batch; steps.some(isWrite);) {
     const revision = await tryToWrite(client, steps);
     if (revision !== undefined) {
       for (const { action, key } of steps) note(summary, action, key);

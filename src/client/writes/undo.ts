@@ -97,7 +97,7 @@ export async function* undoSteps(
   { keys, revision, isPartial, signal }: UndoPlan,
   nowMs: number,
 ): AsyncGenerator<RollbackStep> {
-  for (let at = 0; at < keys.length; ) {
+  for (let at = 0; at < keys.length;) {
     const { to } = keys[at]!;
     const some = keys.slice(at, at + readKeysMax).filter((each) => each.to === to);
     at += some.length;

@@ -63,7 +63,7 @@ export async function issue(
     publicKey: keys.publicKey,
     notBefore: validity.notBefore,
     ...signer,
-    notAfter: validity.notAfter < issuer.notAfter ? validity.notAfter : issuer.notAfter,
+    notAfter: new Date(Math.min(+validity.notAfter, +issuer.notAfter)),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),

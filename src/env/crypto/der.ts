@@ -13,7 +13,7 @@ export function signedFieldsOf(der: Buffer): DerValue[] {
 
 export function valuesIn(der: Buffer): DerValue[] {
   const values: DerValue[] = [];
-  for (let at = 0; at < der.length; ) {
+  for (let at = 0; at < der.length;) {
     const first = der[at + 1]!;
     const lengthBytes = first < 0x80 ? 0 : first - 0x80;
     const start = at + 2 + lengthBytes;

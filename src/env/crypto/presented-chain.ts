@@ -46,7 +46,7 @@ function isVouchedFor(link: ParsedCertificate, authorities: readonly ParsedCerti
 /** A root names itself as its issuer. */
 export function presentedFrom(first: DetailedPeerCertificate | undefined): ParsedCertificate[] {
   const presented: ParsedCertificate[] = [];
-  for (let each = first; each?.raw !== undefined && presented.length < presentedMax; ) {
+  for (let each = first; each?.raw !== undefined && presented.length < presentedMax;) {
     presented.push(parsed(each.raw));
     each = each.issuerCertificate === each ? undefined : each.issuerCertificate;
   }

@@ -1,6 +1,5 @@
 import { withoutFinalDot } from "../../address/address.ts";
 import { BunClock } from "../bun-clock.ts";
-import { newPromise } from "../new-promise.ts";
 import { nodeFs, nodeOs } from "../node-modules.ts";
 import { Scope, Task } from "../tasks/scope.ts";
 import { askServer, type DnsAnswer, isNoSuchHost } from "./dns-question.ts";
@@ -111,7 +110,7 @@ export class DnsLookup implements Lookup {
 
   /** Asks the servers in turn: the next one when one has failed, or is silent for `patienceMs`. The first answer counts. */
   #askEach(name: string, patienceMs: number): Promise<DnsAnswer> {
-    const { promise, resolve } = newPromise<DnsAnswer>();
+    const { promise, resolve } = Promise.withResolvers<DnsAnswer>();
     const servers = this.#servers;
     const open = new Set<number>();
     let askedCount = 0;

@@ -3,7 +3,6 @@
  * cannot be cancelled, and occupies a thread of the pool that writes files. So it is asked only after `lookUpAddresses`.
  */
 import { isLinkLocalHost } from "../../address/address.ts";
-import { newPromise } from "../new-promise.ts";
 import { type Lookup, lookUpAddresses } from "./resolver.ts";
 
 /**
@@ -30,7 +29,7 @@ class SystemResolver {
 
   /** The lookup gives no address if the system knows none, or fails. It never rejects. */
   ask(host: string): Lookup {
-    const { promise, resolve } = newPromise<readonly string[]>();
+    const { promise, resolve } = Promise.withResolvers<readonly string[]>();
     const question = { host, answer: resolve };
     this.#waiting.add(question);
     this.#askNext();

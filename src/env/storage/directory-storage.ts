@@ -149,7 +149,7 @@ export async function createStorageDirectory(directory: string): Promise<void> {
 async function writeDurably(path: string, parts: NewFileParts["parts"]): Promise<void> {
   await using file = await open(path, "w", 0o600);
   for await (const part of parts)
-    for (let at = 0; at < part.length; ) at += (await file.write(part, at, part.length - at)).bytesWritten;
+    for (let at = 0; at < part.length;) at += (await file.write(part, at, part.length - at)).bytesWritten;
   await file.sync();
   await flushDriveCache(file.fd);
 }
@@ -161,7 +161,7 @@ async function* readParts(path: string): AsyncGenerator<Bytes> {
     const { buffer, bytesRead } = await file.read(new Uint8Array(partBytes), 0, partBytes, at);
     return buffer.subarray(0, bytesRead);
   };
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const part = await attempt(`read "${path}"`, readAt(at));
     if (part.length === 0) return;
     at += part.length;

@@ -28,7 +28,7 @@ export class PartReader {
   /** Returns the next `count` bytes without consuming them, or fewer at the end of the file. */
   async peek(count: number): Promise<Bytes> {
     const held = [this.#rest];
-    for (let bytes = this.#rest.length; bytes < count; ) {
+    for (let bytes = this.#rest.length; bytes < count;) {
       const { done, value } = await this.#parts.next();
       if (done) break;
       held.push(value);

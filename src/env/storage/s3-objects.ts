@@ -29,7 +29,7 @@ export async function listObjects(
   isWanted = (_key: string): boolean => true,
 ): Promise<{ sizes: Map<string, number>; isWhole: boolean }> {
   const sizes = new Map<string, number>();
-  for (let token: string | undefined; ; ) {
+  for (let token: string | undefined; ;) {
     const from: Record<string, string> = token
       ? { "continuation-token": token }
       : after
@@ -141,7 +141,7 @@ export async function* objectParts(
   key: string,
   partBytes = partBytesMin,
 ): AsyncGenerator<ObjectPart> {
-  for (let at = 0, total = Infinity; at < total; ) {
+  for (let at = 0, total = Infinity; at < total;) {
     const part = await readPart(bucket, key, at, Math.min(total, at + Math.min(partBytes, partBytesMin)));
     yield part;
     noteGarbage(part.bytes.length);

@@ -197,7 +197,7 @@ export class SqliteBlocks {
     const block = takeMemory(extent, length);
     block.set(page.subarray(at, end));
     let next = readU32(page, end);
-    for (let filled = end - at; filled < length; ) {
+    for (let filled = end - at; filled < length;) {
       // The overflow pages of a block nearly always follow each other in the file, so read several at once.
       const first = next;
       const count = Math.min(

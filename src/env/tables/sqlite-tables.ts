@@ -246,7 +246,7 @@ class SqliteTableBuilder implements TableBuilder {
     const zeros = new Uint8Array(syncEveryBytes);
     const end = this.#bytes + this.#blocks * sqlitePageBytes + zeros.length;
     try {
-      for (let at = 0; at < end; ) at += writeSync(this.#descriptor, zeros, 0, zeros.length, at);
+      for (let at = 0; at < end;) at += writeSync(this.#descriptor, zeros, 0, zeros.length, at);
     } catch (reason) {
       return reason;
     }

@@ -63,7 +63,7 @@ function readRecords(file: ReadableFile): RestoredWal | "used" {
 }
 
 function* recordsOf(file: ReadableFile): Generator<Message<"WalRecord">> {
-  for (let at = 0, crc = 0; ; ) {
+  for (let at = 0, crc = 0; ;) {
     const head = Buffer.from(file.read(at, 8));
     if (head.every((byte) => byte === 0)) return;
     const length = head.length === 8 ? head.readUIntLE(0, 6) : Number.POSITIVE_INFINITY;

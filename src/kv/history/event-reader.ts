@@ -187,7 +187,7 @@ export function* eventsIn({ place, row }: EventRow): Generator<Event> {
   const reader = new ByteReader(row);
   readRowHead(reader);
   let principal = 0;
-  for (let { revision } = place; reader.remaining > 0; ) {
+  for (let { revision } = place; reader.remaining > 0;) {
     const number = reader.u8();
     const kind = eventKinds[number & ~(lastFlag | authorFlag)];
     if (kind === undefined) throw new DecodeError(`an event has the unknown kind ${number}`);

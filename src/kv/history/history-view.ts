@@ -57,7 +57,7 @@ export class HistoryView {
   /** Yields the revisions after `after` with their keys. Calls `passed` at the end of each. */
   *keysAfter(after: number, passed: (revision: number, stamp: number) => void): ChangeSteps {
     let stamp: number | undefined;
-    for (let place = { revision: after + 1, part: 0 }; place.revision <= this.revision; ) {
+    for (let place = { revision: after + 1, part: 0 }; place.revision <= this.revision;) {
       const row = yield* this.#restOfRow(place);
       if (row === undefined) throw incomplete(place.revision);
       const ahead = yield* this.#readAhead(row.events);

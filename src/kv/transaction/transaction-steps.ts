@@ -522,7 +522,7 @@ export class TransactionSteps {
   }
 
   *#clearedKeys(remembered: Bytes, rest: KeyRange | undefined): Iterable<Bytes | undefined> {
-    for (const reader = new ByteReader(remembered); reader.remaining > 0; ) yield reader.copiedBytes();
+    for (const reader = new ByteReader(remembered); reader.remaining > 0;) yield reader.copiedBytes();
     if (rest !== undefined) yield* this.#stored.keysIn(rest, undefined, free);
   }
 

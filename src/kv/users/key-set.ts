@@ -37,7 +37,7 @@ export class KeySet {
   /** Returns the last range that starts at or before `key`. */
   #lastFrom(key: Bytes): KeyRange | undefined {
     let low = 0;
-    for (let high = this.#ranges.length; low < high; ) {
+    for (let high = this.#ranges.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (compare(this.#ranges[middle]!.start, key) <= 0) low = middle + 1;
       else high = middle;

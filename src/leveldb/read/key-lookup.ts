@@ -63,7 +63,7 @@ function wholeLife(
   fillCache: boolean,
 ): Generation {
   let life: Generation = { created: row.created, count: row.count, isComplete: row.isComplete };
-  for (let at = layer; !life.isComplete; ) {
+  for (let at = layer; !life.isComplete;) {
     at = find(layers, at + 1, key, sequence, "heads", fillCache);
     if (at === -1) break;
     const { created, count, isComplete, isDeleted, modified } = row;

@@ -118,5 +118,5 @@ function unpack(packed: Bytes, count: number, rowsBytes: number): Bytes {
 
 function copy(source: Bytes, start: number, end: number, target: Bytes, at: number): void {
   if (end - start > shortCopyBytesMax) copyRange(source, start, end, target, at);
-  else for (let from = start, to = at; from < end; ) target[to++] = source[from++]!;
+  else for (let from = start, to = at; from < end;) target[to++] = source[from++]!;
 }

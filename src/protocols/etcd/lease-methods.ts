@@ -74,7 +74,7 @@ export const leaseMethods: readonly GrpcMethod[] = [
       const header = call.header(revision);
       if (lease === undefined) return { header, ID, TTL: -1n };
       const parts: Bytes[] = [];
-      for (let page = await firstKeys; page !== undefined && !call.isGone; ) {
+      for (let page = await firstKeys; page !== undefined && !call.isGone;) {
         parts.push(call.encode({ keys: page.rows.map(({ key }) => key) }));
         page = page.next && (await call.db.range(call, page.next));
       }

@@ -195,7 +195,7 @@ export class Exchange {
 
   async #readInto(body: ByteQueue, bytes: number): Promise<void> {
     const { input } = this.#stream;
-    for (const goal = body.length + bytes; body.length < goal; ) {
+    for (const goal = body.length + bytes; body.length < goal;) {
       if (input.length === 0) await this.#stream.more(this.#deadlineMs);
       const steps = Math.floor(body.length / progressBytesMin);
       body.push(input.take(goal - body.length));

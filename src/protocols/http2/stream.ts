@@ -171,7 +171,7 @@ export class Http2Stream implements Linked<Http2Stream> {
 
   #writeData(output: ByteWriter, length: number): void {
     writeFrameHeader(output, frameType.data, 0, this.id, length);
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const chunk = this.#chunks.first!;
       const count = Math.min(left, chunk.length - this.#offset);
       output.raw(count === chunk.length ? chunk : chunk.subarray(this.#offset, this.#offset + count));

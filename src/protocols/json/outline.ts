@@ -21,7 +21,7 @@ export function outlineOf(content: Bytes): Outline {
   const bytes = new Uint8Array(content.length);
   const longStrings = new Map<number, string>();
   let [length, stringCount] = [0, 0];
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     const byte = content[at]!;
     if (byte !== quote) {
       const isBlank = byte === space || byte === 0x09 || byte === 0x0d;

@@ -66,7 +66,7 @@ function endOfToken(bytes: Bytes, start: number): number {
 export function compactJson(bytes: Bytes): Bytes {
   const compact = new Uint8Array(bytes.length);
   let length = 0;
-  for (let at = endOfBlanks(bytes, 0); at < bytes.length; ) {
+  for (let at = endOfBlanks(bytes, 0); at < bytes.length;) {
     const end = endOfToken(bytes, at);
     const next = endOfBlanks(bytes, end);
     const isLastComma = bytes[at] === comma && (next === bytes.length || closes(bytes[next]));
@@ -82,7 +82,7 @@ export function compactJson(bytes: Bytes): Bytes {
 
 /** Overwrites comments and commas after a last item with spaces. The lines keep their numbers. */
 export function eraseComments(bytes: Bytes): void {
-  for (let at = 0, last = -1; at < bytes.length; ) {
+  for (let at = 0, last = -1; at < bytes.length;) {
     for (const end = endOfBlanks(bytes, at); at < end; at++) if (bytes[at] !== lineFeed) bytes[at] = space;
     if (bytes[last] === comma && closes(bytes[at])) bytes[last] = space;
     last = at;
@@ -103,7 +103,7 @@ function respelt(token: Bytes): Bytes {
 /** Returns the text of the last member with this name, in a valid and compact object that has one. */
 export function memberOf(object: Bytes, name: string): Bytes {
   let found = object;
-  for (let at = 1; at < object.length - 1; ) {
+  for (let at = 1; at < object.length - 1;) {
     const start = endOfValue(object, at)! + 1;
     const end = endOfValue(object, start)!;
     if (JSON.parse(fromUtf8(object.subarray(at, start - 1))) === name) found = object.subarray(start, end);

@@ -187,7 +187,7 @@ function bytesOfTimes(times: readonly number[]): Bytes {
 
 function timesOf(value: Bytes): number[] {
   const times: number[] = [];
-  for (const reader = new ByteReader(value); reader.remaining > 0; ) times.push(reader.varint());
+  for (const reader = new ByteReader(value); reader.remaining > 0;) times.push(reader.varint());
   return times;
 }
 

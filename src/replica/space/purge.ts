@@ -110,7 +110,7 @@ export class Purge {
       });
       while (!hasEnded) yield;
       if (this.problem === undefined) return;
-      for (const untilMs = clock.monotonicMs() + retryMs; clock.monotonicMs() < untilMs; ) yield;
+      for (const untilMs = clock.monotonicMs() + retryMs; clock.monotonicMs() < untilMs;) yield;
     }
   }
 

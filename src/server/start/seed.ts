@@ -76,7 +76,7 @@ export class Seed {
     let told = "";
     let snapshotFailure: string | undefined;
     const repeated = new Backoff(costlyPauseMs, repeatedPauseMsMax);
-    for (const backoff = new Backoff(pauseMsMin, pauseMsMax); !this.#scope.isClosed; )
+    for (const backoff = new Backoff(pauseMsMin, pauseMsMax); !this.#scope.isClosed;)
       try {
         await this.#copy();
         return {

@@ -17,7 +17,7 @@ export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketC
 /** Returns the index of the first event at or after `revision`, or `events.length` if none. `events` must be sorted. */
 export function indexOfRevision(events: readonly KeptEvent[], revision: number): number {
   let low = 0;
-  for (let high = events.length; low < high; ) {
+  for (let high = events.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (events[middle]!.revision < revision) low = middle + 1;
     else high = middle;

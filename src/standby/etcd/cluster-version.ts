@@ -24,7 +24,7 @@ export async function clusterMinorOf(link: MemberLink): Promise<number> {
   link.version = version;
   let minor = minorOf(storageVersion);
   if (minor < storageMinor)
-    for (minor = minorOf(version); minor > oldestMinor && !(await isClusterAt(link, minor)); ) minor--;
+    for (minor = minorOf(version); minor > oldestMinor && !(await isClusterAt(link, minor));) minor--;
   // Older members may start as soon as a downgrade is enabled.
   link.clusterMinor = downgradeInfo?.enabled ? Math.min(minor, minorOf(downgradeInfo.targetVersion)) : minor;
   return link.clusterMinor;

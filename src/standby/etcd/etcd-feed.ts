@@ -87,7 +87,7 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
 
   async next(): Promise<FeedBatch> {
     await this.#opened;
-    for (const untilMs = this.#clock.monotonicMs() + batchMsMax; ; ) {
+    for (const untilMs = this.#clock.monotonicMs() + batchMsMax; ;) {
       const keys = this.#keys;
       if (keys === undefined || this.#isClosed) throw this.#failure;
       const users = this.#users!;

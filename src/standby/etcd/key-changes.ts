@@ -97,7 +97,7 @@ export class KeyChanges {
     const isRest = this.isWithinRevision;
     let last: WholeRevision | undefined;
     let bytes = 0;
-    for (let steps = 0; bytes < batchBytesMax && this.hasMore; ) {
+    for (let steps = 0; bytes < batchBytesMax && this.hasMore;) {
       const next = this.#next;
       if (next === undefined) {
         const whole = this.watch.take();

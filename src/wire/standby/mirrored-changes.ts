@@ -18,7 +18,7 @@ export function encodeMirrored(writer: ByteWriter, change: StateChange): void {
 /** Keys and values are views of `bytes`. Throws DecodeError. */
 export function decodeMirrored(bytes: Bytes): StateChange[] {
   const changes: StateChange[] = [];
-  for (const reader = new ByteReader(bytes); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(bytes); reader.remaining > 0;) {
     const change = decodeStateChange(reader);
     changes.push(
       change.kind === "revision"

@@ -67,10 +67,7 @@ export interface SigningKey {
 }
 
 export type UserRow =
-  | UsersMeta
-  | StoredUser
-  | StoredRole
-  | { readonly kind: "keys"; readonly keys: readonly SigningKey[] };
+  UsersMeta | StoredUser | StoredRole | { readonly kind: "keys"; readonly keys: readonly SigningKey[] };
 
 const prefixes = { meta: "um", user: "up", role: "ur", keys: "us" } as const;
 

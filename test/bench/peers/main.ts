@@ -3,7 +3,7 @@
  * docs/reference/benchmarks.md describes the method.
  * The tables go to stdout, and each single measurement goes to stderr.
  *
- * @benchmark kvraft interleaved with other stores (needs Go 1.26 and redis-server; a missing store is skipped):
+ * @benchmark kvraft interleaved with other stores (needs Go 1.27 and redis-server; a missing store is skipped):
  * ONLY=kvraft,dragonboat,etcd,nats,redis,redis-alone, KINDS=put,get, ROUNDS=5, KEYS=100000, CLIENTS=64,1,8,1000 (gets
  * run with the first number and with 1), SECONDS=3 (for a store's first run in a round; the others take a third or a
  * sixth), WARM_UP=6, CONNECTIONS=1 (clients that the callers of kvraft, etcd and NATS share), PEERS=../kvraft-peers (for

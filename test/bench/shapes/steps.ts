@@ -72,7 +72,7 @@ const requests = {
   },
   async burst(client, step) {
     const receiveAll = async (watcher) => {
-      for (let count = 0; count < step.batch; ) count += (await watcher.next()).value.events.length;
+      for (let count = 0; count < step.batch;) count += (await watcher.next()).value.events.length;
     };
     const puts = Array.from({ length: step.batch }, () => requests.put(client, step));
     await Promise.all([...puts, ...step.watchers.map(receiveAll)]);

@@ -114,7 +114,7 @@ class Run {
 
   /** All clusters write and compact for a while. */
   async #work(ms, clusters = [this.#own, ...this.#others]) {
-    for (const endMs = this.#store.nowMs + ms; this.#store.nowMs < endMs; ) {
+    for (const endMs = this.#store.nowMs + ms; this.#store.nowMs < endMs;) {
       const cluster = this.#prng.pick(clusters);
       await cluster.write(this.#prng);
       if (this.#prng.chance(1, 8)) await cluster.site.world.wait(cluster.site.client.compact());

@@ -61,7 +61,7 @@ test("a follower judges a read by the leader's time, and not by its own clock", 
   const { world, client } = await afterOutage(3, 9_000);
   const follower = world.machines.find((machine) => machine !== world.leader)!;
   const statusOf = async (key: string) => {
-    for (const raw = new RawClient(world, follower); ; ) {
+    for (const raw = new RawClient(world, follower); ;) {
       const reply = raw.call(
         method.get,
         1000,

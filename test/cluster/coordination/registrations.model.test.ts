@@ -72,7 +72,7 @@ test.each(seeds(repetitions(3, 100, 1)))("registrations outlast all faults, seed
     release: () => world.wait(take().me.release()),
   };
 
-  for (const left = Object.keys(faults); left.length > 0; ) {
+  for (const left = Object.keys(faults); left.length > 0;) {
     const [name] = left.splice(random.int(0, left.length - 1), 1);
     while (living.length < 4) await start();
     await world.run(random.int(0, ttlMs / 2));

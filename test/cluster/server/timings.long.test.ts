@@ -25,7 +25,7 @@ const lostVotesOf = ({ machines }: World) =>
 async function writeFor(world: World, ms: number, pauseMs = 20): Promise<number> {
   const client = world.client();
   let tookMs = 0;
-  for (const untilMs = world.clock.monotonicMs() + ms; world.clock.monotonicMs() < untilMs; ) {
+  for (const untilMs = world.clock.monotonicMs() + ms; world.clock.monotonicMs() < untilMs;) {
     const startMs = world.clock.monotonicMs();
     await world.wait(client.put("key", "value"));
     tookMs = world.clock.monotonicMs() - startMs;

@@ -4,10 +4,10 @@ import { installOnce, runInstaller } from "../../support/processes/install.ts";
 const packages = [
   ...["jest@30.5.2", "vitest@4.0.18", "vite@7.3.1", "deno@2.9.6", "webpack@5.114.5", "esbuild@0.28.2"],
   ...["jsdom@26.1.0", "jest-environment-jsdom@30.5.2"],
-  ...["typescript@5.9.3", "@types/node@20.19.9", "zod@4.6.7", "valibot@1.6.0", "arktype@3.0.7"],
+  ...["typescript@5.9.3", "@types/node@26.6.6", "zod@4.7.4", "valibot@1.6.0", "arktype@3.0.7"],
 ];
 
-/** A node_modules with what applications use beside the client. All of it runs on Node.js 20. */
+/** A node_modules with what applications use beside the client. */
 export const tools = join(
   await installOnce(`npm-application-${Bun.hash(packages.join()).toString(36)}`, (directory) =>
     runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, ...packages),

@@ -203,7 +203,7 @@ test("an import that is interrupted at any change of a name begins again, and en
   );
   expect(readdirSync(config.dataDir).sort()).toEqual(["member"]);
   const checksums = [];
-  for (let isWhole = false; !isWhole; ) {
+  for (let isWhole = false; !isWhole;) {
     await restore(cluster, 0);
     const env = realEnv();
     let left = checksums.length;

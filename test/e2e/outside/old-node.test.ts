@@ -29,7 +29,7 @@ test("on Node.js 18, each way to a client names the version that it needs", asyn
     expect(
       await project.run("env", "KVRAFT_ENDPOINTS=127.0.0.1:1", node, project.write("old.cjs", source)),
     ).toBe(
-      "Error: Cannot use kvraft's client on Node.js 18.20.8: it needs Node.js 20.5 or later; upgrade Node.js\n".repeat(
+      "Error: Cannot use kvraft's client on Node.js 18.20.8: it needs Node.js 26 or later; upgrade Node.js\n".repeat(
         4,
       ),
     );

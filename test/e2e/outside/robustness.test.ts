@@ -32,7 +32,7 @@ for (const traffic of ["etcd", "kubernetes"])
         const leader = await cluster.awaitLeader();
         await begin(leader);
         await Bun.sleep(1_500);
-        end(leader);
+        await end(leader);
         await cluster.awaitCaughtUp(leader);
       }
       await Bun.sleep(2_000);

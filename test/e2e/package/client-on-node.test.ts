@@ -44,8 +44,7 @@ test("the tests of the client pass on Node.js", async () => {
   const main = join(directory, "main.ts");
   writeFileSync(
     main,
-    `import ${JSON.stringify(join(onNode, "newer-features.ts"))};
-    import { describe } from "node:test";
+    `import { describe } from "node:test";
     ${files.map((file) => `describe(${file}, () => void require(${file}));`).join("\n")}`,
   );
   const { outputs } = await Bun.build({
@@ -64,7 +63,7 @@ test("the tests of the client pass on Node.js", async () => {
   expect(passed).toBeGreaterThan(150);
 });
 
-test("the client and the cluster Level use only the JavaScript of Node.js 20, and Bun only where they run on it", async () => {
+test("the client and the cluster Level use only the JavaScript of Node.js 26, and Bun only where they run on it", async () => {
   const directory = temporaryDirectory();
   const entrypoints = ["client/kv-client.ts", "client/level/cluster-level.ts"].map((path) =>
     join(root, "src", path),
@@ -72,7 +71,7 @@ test("the client and the cluster Level use only the JavaScript of Node.js 20, an
   const config = {
     extends: join(root, "tsconfig.json"),
     compilerOptions: {
-      lib: ["es2023", "es2024.string"],
+      lib: ["es2025"],
       types: ["node"],
       typeRoots: [join(root, "node_modules/@types")],
     },

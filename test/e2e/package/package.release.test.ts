@@ -133,7 +133,7 @@ test.each(Object.entries(runtimes))(
   },
 );
 
-test("the short samples of the documentation are JavaScript for Node.js 20, and those that end by themselves run", async () => {
+test("the short samples of the documentation are JavaScript for Node.js, and those that end by themselves run", async () => {
   // The embedded database needs Bun.
   const pages = [...new Glob("docs/**/*.md").scanSync(root)].filter(
     (page) => !/level|embedded|reference\/library/.test(page),

@@ -7,7 +7,7 @@ import { until } from "../../support/wait.ts";
 /** Returns the values of a field of a protobuf message: bytes or numbers. */
 function field(message, number) {
   const values = [];
-  for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
+  for (const reader = new BinaryReader(message); reader.pos < reader.len;) {
     const [found, type] = reader.tag();
     if (found !== number) reader.skip(type);
     else values.push(type === WireType.Varint ? Number(reader.int64()) : Buffer.from(reader.bytes()));

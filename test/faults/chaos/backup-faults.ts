@@ -64,7 +64,7 @@ export async function restoreOneMember(nodes: Nodes, client: KVClient): Promise<
   if (code !== 0) throw new Error(`kvraft snapshot restore ended with ${code}: ${stderr}`);
   server.start();
   await client.put("what the restored directory does not know", "1");
-  for (const untilMs = performance.now() + watchedMs; server.isRunning && performance.now() < untilMs; )
+  for (const untilMs = performance.now() + watchedMs; server.isRunning && performance.now() < untilMs;)
     if ((await cluster.status())[index]!.clusterId === client.clusterId)
       throw new Error(
         `Node ${index + 1} is in the cluster with a restored directory:\n${server.log.slice(-3000)}`,

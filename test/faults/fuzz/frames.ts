@@ -43,7 +43,7 @@ function resealed(frame: Bytes): Bytes {
 
 function parseDumbly(stream: Bytes, bodyBytesMax: number): Seen {
   const frames: string[] = [];
-  for (let at = 0; at + frameHeaderBytes <= stream.length; ) {
+  for (let at = 0; at + frameHeaderBytes <= stream.length;) {
     const length = readU32(stream, at);
     if (length > bodyBytesMax) return { frames, isBad: true };
     const end = at + frameHeaderBytes + length;
@@ -63,7 +63,7 @@ function parseDumbly(stream: Bytes, bodyBytesMax: number): Seen {
 function parse(stream: Bytes, cuts: Prng, pieceMax: number, bodyBytesMax: number): Seen {
   const parser = new FrameParser(bodyBytesMax);
   const seen: { head: number[]; requestId: number; body: Bytes }[] = [];
-  for (let at = 0; at < stream.length && parser.error === undefined; ) {
+  for (let at = 0; at < stream.length && parser.error === undefined;) {
     const end = Math.min(stream.length, at + cuts.int(1, pieceMax));
     parser.feed(copyBytes(stream.subarray(at, end)));
     at = end;

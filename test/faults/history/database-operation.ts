@@ -25,8 +25,7 @@ export interface DatabaseOperation {
 }
 
 export type DatabaseVerdict =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly explanation: readonly string[] };
+  { readonly ok: true } | { readonly ok: false; readonly explanation: readonly string[] };
 
 /** Whether this run of the model gives the answer that the client was told. */
 export function isToldSo({ refusal = "OK", answer }: DatabaseOperation, ran: Ran): boolean {

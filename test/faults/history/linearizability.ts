@@ -8,8 +8,7 @@ import { Search, SearchExhausted } from "./search.ts";
  * of text.
  */
 export type Verdict =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly key: string; readonly explanation: string[] };
+  { readonly ok: true } | { readonly ok: false; readonly key: string; readonly explanation: string[] };
 
 /** Enough for a long history with tens of concurrent operations. Many more configurations would not fit into memory. */
 const configurationsMaxDefault = 1_000_000;

@@ -234,7 +234,7 @@ function problemOfUntold(
     return problemOfEarlierRead(operation, Math.ceil(first / 2), first, last, versions);
   // Nothing has changed after the last revision.
   const lastSeen = Math.min(last, Math.max(first, 2 * versions.revision));
-  for (let place = first; place <= lastSeen; ) {
+  for (let place = first; place <= lastSeen;) {
     const isRead = place % 2 === 0;
     if ((isRead ? isReadAt : canHaveMade)(operation, Math.ceil(place / 2), versions)) return undefined;
     place = isRead ? 2 * versions.revisionAfter(place / 2) - 1 : place + 1;

@@ -105,7 +105,7 @@ export class DurableLog {
     else if (firstIndex - 1 > this.#base.index)
       this.#base = { index: firstIndex - 1, term: this.#termAt(firstIndex - 1) ?? 0 };
     this.#terms = [];
-    for (let index = this.#base.index + 1; index <= last.index; )
+    for (let index = this.#base.index + 1; index <= last.index;)
       for (const entry of raft.entries(index, 1 << 20)) {
         this.#terms.push(entry.term);
         index++;
@@ -138,7 +138,7 @@ export class DurableLog {
     const replaced = write?.entries[0]?.index ?? Number.POSITIVE_INFINITY;
     const limit = Math.min(this.lastIndex + 1, Math.max(replaced, this.#base.index + 1));
     if (state.last.index + 1 < limit) assert(false, tale() + rest());
-    for (let index = Math.max(this.#base.index + 1, state.firstIndex); index < limit; )
+    for (let index = Math.max(this.#base.index + 1, state.firstIndex); index < limit;)
       for (const entry of raft.entries(index, 1 << 20)) {
         if (index >= limit) break;
         if (entry.term !== this.#termAt(index))

@@ -207,7 +207,7 @@ export class LifetimeChecker {
     const { leases, clockMs } = this.#model;
     const told = renewedIn(payload);
     for (const { principal, ids } of renewals)
-      for (const reader = new ByteReader(ids); reader.remaining > 0; ) {
+      for (const reader = new ByteReader(ids); reader.remaining > 0;) {
         const id = reader.id();
         // A renewal without a user can be under way while users are turned on. It must renew nothing.
         const isOverdue =

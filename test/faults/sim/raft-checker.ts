@@ -552,7 +552,7 @@ export class RaftChecker {
   #checkMayLead(raft: Raft, { id, commit, last }: RaftState): void {
     const decided = this.#configurations.findLast(({ index }) => index <= commit)?.members;
     if (decided !== undefined && isVoterOf(decided, id)) return;
-    for (let index = commit + 1; index <= last.index; )
+    for (let index = commit + 1; index <= last.index;)
       for (const { kind, data } of raft.entries(index, 1 << 20)) {
         if (kind === "config" && isVoterOf(decodeMembers(data), id)) return;
         index++;
@@ -580,7 +580,7 @@ export class RaftChecker {
    */
   #checkInForce(raft: Raft, { id, firstIndex, last }: RaftState): void {
     let right: Configuration | undefined;
-    for (let index = firstIndex; index <= last.index; )
+    for (let index = firstIndex; index <= last.index;)
       for (const { kind, data } of raft.entries(index, 1 << 20)) {
         if (kind === "config") right = decodeMembers(data);
         index++;

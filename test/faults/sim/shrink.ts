@@ -24,7 +24,7 @@ export async function shrink(
     best = candidate;
     return true;
   };
-  for (let before: Plan | undefined; before !== best && attempts < attemptsMax; ) {
+  for (let before: Plan | undefined; before !== best && attempts < attemptsMax;) {
     before = best;
     await dropIncidents(() => best, isStillRed);
     for (const candidate of calmer(best)) await isStillRed({ ...best, ...candidate });
@@ -39,7 +39,7 @@ type IsStillRed = (candidate: Plan) => Promise<boolean>;
 /** Removes sequences of incidents, long ones first. */
 async function dropIncidents(best: () => Plan, isStillRed: IsStillRed): Promise<void> {
   for (let length = best().incidents.length; length >= 1; length = Math.floor(length / 2))
-    for (let from = 0; from < best().incidents.length; ) {
+    for (let from = 0; from < best().incidents.length;) {
       const { incidents } = best();
       const rest = [...incidents.slice(0, from), ...incidents.slice(from + length)];
       if (!(await isStillRed({ ...best(), incidents: rest }))) from += length;

@@ -51,7 +51,7 @@ export class SimFile {
     const keeps = (): boolean => fate === "kept" || (fate === "torn" && prng.chance(1, 2));
     for (const { offset, bytes } of this.#unsynced) {
       const limit = offset + bytes.length;
-      for (let from = offset; from < limit; ) {
+      for (let from = offset; from < limit;) {
         const to = Math.min(limit, (Math.floor(from / sectorBytes) + 1) * sectorBytes);
         if (keeps()) this.#durable.put(from, bytes.subarray(from - offset, to - offset));
         from = to;

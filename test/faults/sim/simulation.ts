@@ -746,7 +746,7 @@ export class Simulation implements Observer {
   #probeProgram(program: SimProgram): { isDone: boolean } {
     const probe = { isDone: false };
     const run = async () => {
-      for (let left = 5; left > 0; ) {
+      for (let left = 5; left > 0;) {
         const { outcome } = await program.run();
         if (outcome === "ok") left--;
       }

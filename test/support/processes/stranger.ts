@@ -45,7 +45,7 @@ export class Stranger {
   /** Returns `count` connections, opened one after the other. A flooded server may reset some attempts. */
   static async flood(port: number, count: number): Promise<Stranger[]> {
     const strangers: Stranger[] = [];
-    for (let failures = 0; strangers.length < count; )
+    for (let failures = 0; strangers.length < count;)
       try {
         strangers.push(await Stranger.connect(port));
       } catch (error) {

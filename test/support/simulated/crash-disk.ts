@@ -393,7 +393,7 @@ function directoryOf(path: string): string {
 /** Writes some sectors of a write to the disk. */
 function keepPart(inode: Inode, write: Write, keeps: () => boolean): void {
   const limit = write.offset + write.bytes.length;
-  for (let from = write.offset; from < limit; ) {
+  for (let from = write.offset; from < limit;) {
     const to = Math.min(limit, (Math.floor(from / sectorBytes) + 1) * sectorBytes);
     const bytes = write.bytes.subarray(from - write.offset, to - write.offset);
     if (keeps()) inode.durable.put({ offset: from, bytes });

@@ -244,7 +244,7 @@ export class MemorySocket implements Socket {
 
   #takeFromFlight(count: number): Bytes {
     const taken = new Uint8Array(count);
-    for (let at = 0; at < count; ) {
+    for (let at = 0; at < count;) {
       const chunk = this.#flight.shift()!;
       const length = Math.min(chunk.length, count - at);
       taken.set(chunk.subarray(0, length), at);

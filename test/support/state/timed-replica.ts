@@ -51,7 +51,7 @@ export function grant(lease: string, ttlMs: number): TxnOperation {
 /** Returns the answer to a renewal: the time to live of each lease, or 0. */
 export function renewedIn(payload: Bytes): number[] {
   const times: number[] = [];
-  for (const reader = new ByteReader(payload); reader.remaining > 0; ) times.push(reader.varint());
+  for (const reader = new ByteReader(payload); reader.remaining > 0;) times.push(reader.varint());
   return times;
 }
 

@@ -115,7 +115,7 @@ test("a large directory is listed whole, and in pages", async () => {
   for (const name of names) writeFileSync(storage.addressOf(name), "");
   expect((await storage.list()).map(({ name }) => name).sort()).toEqual(names);
   const paged: string[] = [];
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const page = await storage.listPage("", after);
     paged.push(...page.files.map(({ name }) => name));
     after = page.next;

@@ -48,7 +48,7 @@ test("an aborted call ends at once: a read is not-done, and a write that was sen
   ].map((call) => failureOf(call));
   await world.run(1);
   // A stale read needs no disk, so it could be answered in that millisecond.
-  calls.splice(2, 0, failureOf(client.getStale("a", { signal })));
+  void calls.splice(2, 0, failureOf(client.getStale("a", { signal })));
   aborter.abort();
   const errors = await world.wait(Promise.all(calls));
   expect(errors[0]).toMatchObject({ code: "Aborted", outcome: "unknown" });

@@ -93,7 +93,7 @@ class Scene {
     const rows: PageRow[] = [];
     let count = 0;
     let revision: number | undefined;
-    for (let next: RangeRead | undefined = read; next !== undefined; ) {
+    for (let next: RangeRead | undefined = read; next !== undefined;) {
       const writer = new ByteWriter();
       const limits: SliceLimits = { bytesMax: next.bytesMax, hasTime: () => this.#prng.chance(1, 2) };
       writePage(writer, this.db, next, this.revision, limits);

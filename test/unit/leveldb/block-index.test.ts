@@ -48,7 +48,7 @@ test("the index finds the first block that may contain a key, even if the versio
   eachSeed(40, (prng, seed) => {
     const keys = Array.from({ length: prng.int(1, 300) }, () => randomKey(prng)).sort(compareBytes);
     const blocks: Bytes[][] = [];
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       const count = prng.int(1, 4);
       blocks.push(keys.slice(at, at + count));
       at += count;

@@ -19,7 +19,7 @@ function randomRun(prng: Prng, files: RunFiles): { run: Run; rows: Row[]; keys: 
   const { rows, keys } = randomRows(prng, prng.pick([1, 5, 60, 250]));
   const sorted = keys.sort(compareBytes);
   const parts: { rows: Row[]; from: Bytes | undefined }[] = [];
-  for (let at = 0; at < sorted.length; ) {
+  for (let at = 0; at < sorted.length;) {
     const count = prng.int(1, Math.max(1, sorted.length - at));
     const [first, last] = [sorted[at]!, sorted[at + count - 1]!];
     const own = rows.filter(({ key }) => compareBytes(key, first) >= 0 && compareBytes(key, last) <= 0);

@@ -98,7 +98,7 @@ test("reads with heads, gaps and remembered counts agree with a list of all vers
       for (const sequence of [past, past, store.sequence]) {
         const [start, end] = prng.chance(1, 2) ? [0, keyCount] : drawSpan(keyCount);
         let count = 0;
-        for (let rest = keyOf(start); fromUtf8(rest) < nameOf(end); ) {
+        for (let rest = keyOf(start); fromUtf8(rest) < nameOf(end);) {
           const counted = read(() => store.countSome({ start: rest, end: keyOf(end) }, { sequence }));
           [count, rest] = [count + counted.count, counted.end];
         }

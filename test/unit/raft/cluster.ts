@@ -324,7 +324,7 @@ export class Cluster {
    */
   stabilize(slow: readonly NodeId[] = []): number {
     let steps = 0;
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false;
       for (const message of [...this.network]) {
         assert(steps++ < 20_000, "the cluster comes to rest");

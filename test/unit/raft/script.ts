@@ -179,7 +179,7 @@ class Script {
     this.#isQuiet = words[0] === "quiet";
     this.#leadersOnly = words[0] === "roles";
     const isShown = words.length === 0 && !values.has("show");
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false;
       for (const message of [...cluster.network]) {
         if (values.get("show") === message.kind) this.print(describeMessage(message));

@@ -73,7 +73,7 @@ test("one call drops the oldest segment, and returns whether another call would 
   const log = longLog(disk);
   const whole = contentOf(log);
   let begins = firstIndexes(disk);
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     const bytes = log.bytes;
     isMore = log.compact({ upTo: 200, ...nothing });
     expect(firstIndexes(disk)).toEqual(begins.slice(1));
@@ -186,7 +186,7 @@ test("segments whose entries were all replaced are dropped together with older s
   save(disk, log, { entries: [...entries(20, 30, 4, 200), { ...entry(30, 4), kind: "config" }] });
   save(disk, log, { entries: entries(31, 90, 5, 200) });
   const whole = contentOf(log);
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     isMore = log.compact({ upTo: 89, ...nothing });
     const now = { ...contentOf(log), configurations: [...log.configurations] };
     expect(now.entries).toEqual(whole.entries.slice(log.firstIndex - 1));

@@ -51,7 +51,7 @@ test.each([
     };
     const expiry = new Expiry({ machine: replica.machine, driver, time });
     const counts: number[] = [];
-    for (let applied = 0; replica.machine.firstExpiryMs < Number.POSITIVE_INFINITY; ) {
+    for (let applied = 0; replica.machine.firstExpiryMs < Number.POSITIVE_INFINITY;) {
       replica.nowMs += 20;
       Object.assign(time, { preparedMs: replica.nowMs, preparedWallMs: replica.wallMs });
       expiry.proposeIfDue();

@@ -43,7 +43,7 @@ function parse(parser: FrameParser, chunks: readonly Bytes[]): Seen[] {
 
 function cut(prng: Prng, bytes: Bytes, most: number): Bytes[] {
   const chunks: Bytes[] = [];
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const count = Math.min(bytes.length - offset, prng.int(1, most));
     chunks.push(copyBytes(bytes.subarray(offset, offset + count)));
     offset += count;

@@ -165,7 +165,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     if (range.end !== undefined && compareBytes(range.start, range.end) >= 0)
       return this.#refuse("mvcc: watcher range is empty");
     let id = request.watchId;
-    if (id === 0n) for (id = this.#nextId; this.#watches.has(id) || this.#compactedIds.has(id); ) id++;
+    if (id === 0n) for (id = this.#nextId; this.#watches.has(id) || this.#compactedIds.has(id);) id++;
     if (this.#watches.has(id)) return this.#refuse("mvcc: duplicate watch ID provided on the WatchStream");
     const kinds: EventKind[] = filters.includes(noDeletions) ? [] : ["delete", "expired"];
     if (!filters.includes(noPuts)) kinds.push("put");

@@ -42,7 +42,7 @@ export function jsonLineStream(
     // may still be in memory.
     exchange.hold(2 * length);
     const pieces = piecesOf(json);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const bytes = await turns.run(() => {
         let text = "";
         while (!isDone && text.length < jsonPieceLength) {

@@ -68,7 +68,7 @@ export class LockRequest {
   }
 
   async #awaitTurn(stop: AbortSignal): Promise<number> {
-    for (let isWaiting = false; ; ) {
+    for (let isWaiting = false; ;) {
       if (this.#call.host.services.member?.db.watches.isStranded)
         throw new HttpError(503, "Unreachable", `Cannot take the lock: ${stranded.text}`, "not-done");
       try {

@@ -22,7 +22,7 @@ export function tagsOf(headers: ApiCall["headers"], name: "If-Match" | "If-None-
   // An empty header is mostly an unset variable of a script.
   if (!/[^ \t,]/.test(text)) throw malformed();
   const revisions = new Set<number>();
-  for (listMember.lastIndex = 0; listMember.lastIndex < text.length; ) {
+  for (listMember.lastIndex = 0; listMember.lastIndex < text.length;) {
     const match = listMember.exec(text);
     if (match === null) throw malformed();
     const tag = match[1] ?? match[2] ?? "";

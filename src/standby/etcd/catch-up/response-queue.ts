@@ -87,7 +87,7 @@ export class ResponseQueue {
 
   #load(): void {
     const { file, offset, length } = this.#blocks[0]!;
-    for (const reader = new ByteReader(file.read(offset, length)); reader.remaining > 0; )
+    for (const reader = new ByteReader(file.read(offset, length)); reader.remaining > 0;)
       this.#head.push(reader.bytes());
     this.#blocks.shift();
     if (this.#blocks[0]?.file !== file) file.close();

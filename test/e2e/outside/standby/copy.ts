@@ -122,7 +122,7 @@ export class Copy {
 
   async keysAt(revision) {
     const keys = new Map();
-    for (let start = new Uint8Array(); start !== undefined; ) {
+    for (let start = new Uint8Array(); start !== undefined;) {
       const { rows, next } = await this.source.page(revision, start);
       for (const { key, record } of rows) keys.set(textOf(key), record);
       start = next;

@@ -253,7 +253,7 @@ export class RollbackRun {
 
   async #changeAllTo(release: Release): Promise<void> {
     const prng = this.#prng;
-    for (const left = this.#members; left.length > 0; ) {
+    for (const left = this.#members; left.length > 0;) {
       const [member] = left.splice(prng.int(0, left.length - 1), 1);
       const signal = prng.pick(["SIGTERM", "SIGKILL"]);
       await member.restart(signal, release);

@@ -55,7 +55,7 @@ export class Programs {
     const world = this.#world;
     const clients = new Map<Site, KVClient>();
     const run = async () => {
-      for (let at = 0; !this.#stopped.signal.aborted; ) {
+      for (let at = 0; !this.#stopped.signal.aborted;) {
         const site = world.sites[at % world.sites.length];
         if (!clients.has(site)) clients.set(site, site.client({ timeoutMs: world.prng.pick([300, 1500]) }));
         const outcome = await step(clients.get(site)).catch(expected);
@@ -65,7 +65,7 @@ export class Programs {
           clients.delete(site);
         }
         const pauseMs = world.prng.int(0, outcome instanceof Error ? Math.min(200, pauseMsMax) : pauseMsMax);
-        for (const untilMs = world.nowMs + pauseMs; world.nowMs < untilMs && !this.#stopped.signal.aborted; )
+        for (const untilMs = world.nowMs + pauseMs; world.nowMs < untilMs && !this.#stopped.signal.aborted;)
           await world.sleep(Math.min(500, untilMs - world.nowMs));
       }
       for (const client of clients.values()) void client.close();

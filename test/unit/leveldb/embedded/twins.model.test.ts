@@ -36,7 +36,7 @@ test("twins agree across flushes, compactions, and opens with other compression"
     const others = references();
     const twins = () => [own, ...others].map((database: Database) => ({ database }));
     await own.close();
-    for (let step = 0; step < steps; ) {
+    for (let step = 0; step < steps;) {
       await own.open({ compression: prng.pick(["none", "prefixes", "zstd"] as const) });
       for (const other of others) await other.open();
       const open = twins();

@@ -15,7 +15,7 @@ test("a reverse list has the rows of the forward list, with any bounds and any s
   const { json } = await start(1, ["k", "l/", "l/a", "l/b", "l/b/", ...many, "l/b0", "l/c/d/e", "l/d", "m"]);
   const rowsOf = async (query: string, order: 1 | -1) => {
     const keys: string[] = [];
-    for (let next = `/v1/kv?${query}`; next !== undefined; ) {
+    for (let next = `/v1/kv?${query}`; next !== undefined;) {
       const page = await json(`GET ${next}`);
       const keysOf = (rows = []) => rows.map(({ key }) => key);
       const inOrder = (some) => (order === 1 ? some.toSorted() : some.toSorted().reverse());

@@ -26,7 +26,7 @@ export class EchoServer {
   }
 
   receive(bytes) {
-    for (let at = 0; at < bytes.length; ) at += this.session.receive(bytes.subarray(at), this.nowMs);
+    for (let at = 0; at < bytes.length;) at += this.session.receive(bytes.subarray(at), this.nowMs);
   }
 
   produce(bytesMax = Number.POSITIVE_INFINITY) {

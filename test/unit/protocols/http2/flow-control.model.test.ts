@@ -16,7 +16,7 @@ function serve(socket, prng) {
   const server = new EchoServer(() => setImmediate(flush));
   socket.setNoDelay().on("error", () => {});
   socket.on("data", (bytes) => {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const piece = bytes.subarray(at, at + prng.pick([1, 8, 100, 20_000, 100_000]));
       at += piece.length;
       server.receive(piece);

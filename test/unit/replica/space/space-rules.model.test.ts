@@ -174,7 +174,7 @@ class Member {
 
   /** Does what the manual says, and returns whether writes resume. */
   recover(): boolean {
-    for (let hasDeleted = true; ; ) {
+    for (let hasDeleted = true; ;) {
       this.compact();
       this.flush();
       this.merge();

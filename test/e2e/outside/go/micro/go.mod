@@ -1,6 +1,6 @@
 module kvraft.test/micro
 
-go 1.26.8
+go 1.27.0
 
 require go-micro.dev/v5 v5.9.0
 
