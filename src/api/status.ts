@@ -219,6 +219,8 @@ const upgradeFields = {
   levelMax: numberField,
   /** The member's settings that `oldestVersion` would refuse after a rollback. */
   newSettings: withDefault(list(textField), []),
+  /** The settings that the member lacks, and that `oldestVersion` would need after a rollback. */
+  missingSettings: list(textField),
 };
 /** What a member reports about upgrades and rollbacks. */
 export interface MemberUpgradeStatus extends Shape<typeof upgradeFields> {}

@@ -14,6 +14,8 @@ export interface UpgradeMember {
   readonly supportedLevel?: number | undefined;
   /** The settings that must be removed before this member is rolled back. */
   readonly newSettings: readonly string[];
+  /** The settings that must be added before that, if there are any. */
+  readonly missingSettings?: readonly string[] | undefined;
 }
 
 /** How far the upgrade of a cluster has got, and whether it can be rolled back. */
@@ -98,5 +100,6 @@ function membersOf(leader: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus
 }
 
 function upgradeMemberOf({ address, name, version, supportedLevel, upgrade }: NodeStatus): UpgradeMember {
-  return { address, name, version, supportedLevel, newSettings: upgrade?.newSettings ?? [] };
+  const { newSettings = [], missingSettings } = upgrade ?? {};
+  return { address, name, version, supportedLevel, newSettings, missingSettings };
 }

@@ -158,7 +158,8 @@ export class KvraftSource implements StandbySource {
     const env = { clock: this.#env.clock, net: withCredentials(this.#env.net, credentials) };
     const login = user === undefined ? {} : { user, password: this.#password };
     const ends = clientEndsOf([...servers.slice(first), ...servers.slice(0, first)], env);
-    return new ClientCore(ends, { env, timeoutMs: callMs, ...login });
+    const usesCertificate = (this.#keyLogin ?? tls?.cert) !== undefined;
+    return new ClientCore(ends, { env, timeoutMs: callMs, usesCertificate, ...login });
   }
 }
 

@@ -43,9 +43,12 @@ const columns: readonly Column<UpgradeMember>[] = [
 
 function upgradeText(status: UpgradeStatus, nowMs: number): string {
   const { level, pending, members, rollbackTo } = status;
-  const settings = members.flatMap(({ address, newSettings }) =>
-    newSettings.map((name) => `${address}: remove the setting ${name} before a rollback to ${rollbackTo}`),
-  );
+  const settings = members.flatMap(({ address, newSettings, missingSettings = [] }) => [
+    ...newSettings.map((name) => `${address}: remove the setting ${name} before a rollback to ${rollbackTo}`),
+    ...missingSettings.map(
+      (name) => `${address}: add the setting ${name} before a rollback to ${rollbackTo}`,
+    ),
+  ]);
   return narrowTable(
     columns,
     members,

@@ -68,7 +68,8 @@ export async function purgeableRevision(
 export function describeStandbyWait(addresses: readonly string[]): string {
   return (
     `the standby ${addresses.join(" and the standby ")} must catch up first. To purge without a standby, which then ` +
-    "needs a new seed, add --skip-standbys (in the library, skipStandbys)"
+    "needs a new seed, add --skip-standbys (in the library, skipStandbys). " +
+    'If it is gone for good, run "kvraft standby detach"'
   );
 }
 

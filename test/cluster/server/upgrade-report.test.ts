@@ -4,10 +4,12 @@ import { serverSettings } from "../../../src/config/settings.ts";
 import { upgradeReportOf } from "../../../src/server/upgrade-report.ts";
 import { minSupportedLevel, minSupportedRelease } from "../../../src/wire/feature-level.ts";
 
-function newSettingsOf(lines: string): readonly string[] {
+const newSettingsOf = (lines: string) => reportOf(lines).newSettings;
+
+function reportOf(lines: string) {
   const { config } = parseServerConfig(`servers: ["a:1"]\ndataDir: /no/such/directory\n${lines}`, "a.yml");
   const replica = { machine: { featureLevel: minSupportedLevel }, levelRaiser: { waitedMs: 0 } };
-  return upgradeReportOf({ config, level: minSupportedLevel, version: "99.0.0", ...replica }).newSettings;
+  return upgradeReportOf({ config, level: minSupportedLevel, version: "99.0.0", ...replica });
 }
 
 /** Lets a setting count as one that `version` has added. */
@@ -37,4 +39,10 @@ test("the manual's rollback to 0.15.0 removes each setting that 0.16.0 has added
       since === "0.16.0" ? prefix + key : addedIn(keys, `${prefix}${key}.`),
     );
   expect(step.match(/(?<=`)[\w.]+(?=`)/g).sort()).toEqual(addedIn(serverSettings).sort());
+});
+
+test("a site that logs in with the cluster key needs a URL before a rollback", () => {
+  const site = (more: string) => `secure: true\nclusterKey: k\nstandby: {of: 'kvraft://other:1'${more}}`;
+  expect(reportOf(site("")).missingSettings).toEqual(["standby.urlFile"]);
+  expect(reportOf(site(", urlFile: u")).missingSettings).toBeUndefined();
 });
