@@ -196,14 +196,16 @@ servers: ["127.0.0.1:5001"]
 
 ## Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same.
 # standby:
-##   The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://. Default: no standby.
+##   The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://. A secure server logs
+##   in at a kvraft source with its cluster key, unless urlFile, user, cert, ca or tls is set. Default: no standby.
 #   of: null
-##   A file with the URL of an administrator of the source, from kvraft user add --url. It gives the servers, the login
-##   and the CA, unless of and ca name others. It is read again for each connection. Default: none. Since 0.16.0.
+##   For a source with another cluster key: a file with the URL of an administrator there, from kvraft user add --url.
+##   It gives the servers, the login and the CA, unless of and ca name others. Each connection rereads it. Default:
+##   none. Since 0.16.0.
 #   urlFile: null
 ##   Passes the writes of etcd's API on to a source that is etcd.
 #   forward: false
-##   Whether a source that is kvraft is reached with TLS. Default: true with https://, ca or cert.
+##   Whether a source that is kvraft is reached with TLS. Default: true with https://, ca, cert or secure: true.
 #   tls: null
 ##   The PEM file with the source's CA. Default: the public CAs.
 #   ca: null

@@ -33,7 +33,8 @@ const unreachable = {
 } as const;
 /** A removed member cannot start again, and one from before a quorum recovery could bring the old cluster back. */
 const formerMemberRemedy =
-  'The cluster has no other member. Remove this address from the endpoints or servers, or see "kvraft help member add"';
+  "All members answer at other addresses. Remove this address from the endpoints or servers, or " +
+  'see "kvraft help member add"';
 const outOfReachRemedy =
   "The cluster has a quorum, but these members cannot be reached from here. Run this command where their addresses " +
   "can be reached, or give an address for each member with -e. With TLS, use the names in their certificates";

@@ -25,7 +25,14 @@ import { resolveTls } from "./cert/tls-flags.ts";
 import { configText } from "./config-text.ts";
 import type { Context, Settings } from "./context.ts";
 import type { KeyHolder } from "./key-holder.ts";
-import { namedSecureServer, ownSecureServer, unusableFileError } from "./secure-server.ts";
+import {
+  localClientPath,
+  localPath,
+  namedSecureServer,
+  ownSecureServer,
+  refuseOtherLocalCluster,
+  unusableFileError,
+} from "./secure-server.ts";
 
 /** The servers to ask and the time limit of a request. */
 export interface Endpoints {
@@ -79,6 +86,13 @@ export async function resolveEndpoints(
   return findEndpoints(context, settings, record);
 }
 
+/** Returns `backup.keyFile` of the file that --config names. Unlike `resolveEndpoints`, it needs no cluster key. */
+export async function namedBackupKeyFile(context: Context, settings: Settings): Promise<string | undefined> {
+  if (settings.configPath === undefined) return undefined;
+  const server = await namedSecureServer(context, settings.configPath);
+  return (server ?? (await readConfigFile(context, settings, recordFor(context)))?.config)?.backupKeyFile;
+}
+
 /** Whether the command logs in with a URL or a client certificate. False if its configuration can no longer be read. */
 export function hasOwnLogin(context: Context, settings: Settings): Promise<boolean> {
   return findEndpoints(context, settings, recordFor(context)).then(
@@ -119,7 +133,7 @@ async function findEndpoints(
     named ?? ((url ?? file) === undefined ? await ownSecureServer(context, listed?.servers) : undefined);
   // Whoever gives a certificate, or a CA and a user, does not mean the key.
   const hasLogin = tls !== undefined && (tls.cert ?? givenUser(context, settings)) !== undefined;
-  const keyHolder = hasLogin ? undefined : secure?.keyHolder(named === undefined && listed !== undefined);
+  const keyHolder = hasLogin ? undefined : secure?.keyHolder();
   if (keyHolder !== undefined && givenUser(context, settings) === undefined) refuseHalfLogin(context, tls);
   if (listed?.needsTls && (tls ?? keyHolder) === undefined)
     throw new KvraftError(
@@ -132,6 +146,10 @@ async function findEndpoints(
       servers: file?.config.servers ?? defaultServers,
       source: file?.path ?? defaultSource,
     };
+  const isNamed =
+    (configPath ?? listed ?? url) !== undefined || Boolean(context.environment["KVRAFT_SERVERS"]);
+  if (!isNamed && source !== localPath && source !== localClientPath)
+    await refuseOtherLocalCluster(context, servers, source === defaultSource ? undefined : source);
   const backupKeyFile = (secure ?? file?.config)?.backupKeyFile;
   return { servers, source, backupKeyFile, ...common, ...(url && { url }), ...(keyHolder && { keyHolder }) };
 }
@@ -239,7 +257,7 @@ async function readConfigFile(
         "text; correct the variable, or name the servers with --endpoints",
     );
   for (const [owner, path] of [
-    [".", "kvraft.client.yml"],
+    [".", localClientPath],
     [context.environment.XDG_CONFIG_HOME || context.homeDir, `${userDirectory}/kvraft/client.yml`],
   ] as const) {
     const config = await readOne(context, path, record).catch((error: unknown) => {

@@ -1,6 +1,6 @@
 /** Lets a command that can read the configuration and the key of a secure server act as the key's holder. */
 import { hostname } from "node:os";
-import { isLoopbackAddress } from "../address/address.ts";
+import { type Address, isLoopbackAddress, placeOf } from "../address/address.ts";
 import { isServerFile } from "../config/client-config.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { isNamedLoopback } from "../config/exposure.ts";
@@ -24,8 +24,8 @@ export interface KeyHolder {
   readonly ownTls: ServerConfig["tls"];
 }
 
-/** Returns the configuration if it is that of a secure server. `text` is undefined if variables give all of it. */
-export function secureConfigOf(
+/** Returns the configuration if it is that of a server. `text` is undefined if variables give all of it. */
+export function serverConfigOf(
   context: Context,
   text: string | undefined,
   path: string,
@@ -33,16 +33,30 @@ export function secureConfigOf(
   if (text !== undefined && !isServerFile(text, path)) return undefined;
   // No setting that a command uses depends on `me`, and the file may be that of another machine.
   const given = new GivenSettings({ ...context.environment }, new Map([["me", "0"]]), "", context.homeDir);
-  const { config } = parseServerConfig(text, path, given);
-  return config.secure ? config : undefined;
+  return parseServerConfig(text, path, given).config;
 }
 
 /** Returns why the file of a secure server must not be used unless it is named, or undefined. */
-export function problemOfServerFile(path: string, { servers }: ServerConfig): string | undefined {
-  const isListed =
-    placesOfHost(servers, hostname(), ownIps).length > 0 ||
-    servers.some((server) => isLoopbackAddress(server) || isNamedLoopback(server));
-  return problemOfOwner(path) ?? (isListed ? undefined : "it lists only other machines");
+export function problemOfServerFile(path: string, config: ServerConfig): string | undefined {
+  return (
+    problemOfOwner(path) ?? (ownServersOf(config).length > 0 ? undefined : "it lists only other machines")
+  );
+}
+
+/** Whether `address` may be a server of this configuration. One on this machine may also answer on loopback. */
+export function mayList(config: ServerConfig, address: Address): boolean {
+  if (config.servers.some((server) => placeOf(server) === placeOf(address))) return true;
+  return (
+    isLoopbackAddress(address) &&
+    ownServersOf(config).some((server) => (config.listen ?? server).port === address.port)
+  );
+}
+
+function ownServersOf({ servers }: ServerConfig): ServerConfig["servers"] {
+  const places = placesOfHost(servers, hostname(), ownIps);
+  return servers.filter(
+    (server, place) => places.includes(place) || isLoopbackAddress(server) || isNamedLoopback(server),
+  );
 }
 
 /** Throws a KvraftError (CONFIG) if a key cannot be read. */

@@ -11,11 +11,12 @@ export interface SecureServer {
   readonly servers: readonly Address[];
   readonly source: string;
   readonly backupKeyFile: string | undefined;
-  /** Reads the keys. If that fails, throws a KvraftError, or returns undefined with `isOptional`. */
-  keyHolder(isOptional: boolean): KeyHolder | undefined;
+  /** Reads the keys. If that fails, throws a KvraftError, unless neither the keys nor their file were named. */
+  keyHolder(): KeyHolder | undefined;
 }
 
-const localPath = "kvraft.yml";
+export const localPath = "kvraft.yml";
+export const localClientPath = "kvraft.client.yml";
 /** Where `init` and the packages put a server's configuration. */
 export const usualPaths: readonly string[] = [localPath, "/etc/kvraft/kvraft.yml"];
 
@@ -23,7 +24,7 @@ export const usualPaths: readonly string[] = [localPath, "/etc/kvraft/kvraft.yml
 export async function namedSecureServer(context: Context, path: string): Promise<SecureServer | undefined> {
   const content = await context.readFile(path, configBytesMax);
   const config = content && (await secureConfigIn(context, configText(content, path), path));
-  return config && serverOf(config, path);
+  return config && serverOf(config, path, false);
 }
 
 /**
@@ -51,11 +52,39 @@ export async function ownSecureServer(
         throw unusableFileError(localPath, `it is not that of a secure server, and ${source} is`);
       const places = found.servers.map(placeOf);
       if (wanted?.every((address) => places.includes(placeOf(address))) !== false)
-        return serverOf(found, source);
+        return serverOf(found, source, path !== undefined && wanted !== undefined);
     }
   }
   if (unusable !== undefined && wanted === undefined) throw unusable;
   return undefined;
+}
+
+/**
+ * Throws a KvraftError (USAGE) if the working directory suggests another cluster than `chosen`, which nobody has named and
+ * which comes from elsewhere. `source` is undefined for the default servers.
+ */
+export async function refuseOtherLocalCluster(
+  context: Context,
+  chosen: readonly Address[],
+  source: string | undefined,
+): Promise<void> {
+  // Looking at links loads node:fs, which would delay each command for the default servers.
+  if (source !== undefined) {
+    const { isBrokenLink } = await import("./file-owner.ts");
+    const broken = [localPath, localClientPath].find(isBrokenLink);
+    if (broken !== undefined) throw unusableFileError(broken, "it is a link to a missing file");
+  }
+  const found = await ownConfigAt(context, localPath);
+  if (found === undefined) return;
+  if (found instanceof KvraftError) throw found;
+  const { mayList, serverConfigOf } = await import("./key-holder.ts");
+  const config = await (async () => {
+    const content = await context.readFile(localPath, configBytesMax);
+    return content && serverConfigOf(context, configText(content, localPath), localPath);
+    // An open server's file may be complete only with that server's variables.
+  })().catch(ignoreKvraftError);
+  if (config !== undefined && !chosen.some((address) => mayList(config, address)))
+    throw unusableFileError(localPath, `it lists other servers than ${source ?? "the default ones"}`);
 }
 
 /** The error for a configuration that a command has found by itself. */
@@ -63,7 +92,7 @@ export function unusableFileError(path: string, problem: string): KvraftError {
   return new KvraftError(
     "USAGE",
     `Cannot choose the cluster by ${path.startsWith("/") ? path : `./${path}`}: ${problem}\n` +
-      "To say which cluster you mean, give -c FILE or -e HOST:PORT",
+      "Correct that, or say which cluster you mean: give -c FILE or -e HOST:PORT",
   );
 }
 
@@ -80,7 +109,10 @@ async function ownConfigAt(
       return ignoreKvraftError(error);
     });
     if (content === undefined) return undefined;
-    const config = await secureConfigIn(context, configText(content, path), path);
+    const text = configText(content, path);
+    // The manifest for Kubernetes has the same name.
+    if (/^apiVersion:/m.test(text)) return undefined;
+    const config = await secureConfigIn(context, text, path);
     if (config === undefined) return "open";
     const problem = (await import("./key-holder.ts")).problemOfServerFile(path, config);
     return problem === undefined ? config : unusableFileError(path, problem);
@@ -96,7 +128,8 @@ async function secureConfigIn(
   path: string,
 ): Promise<ServerConfig | undefined> {
   if (!mayBeSecure(text ?? "", context.environment["KVRAFT_SECURE"])) return undefined;
-  return (await import("./key-holder.ts")).secureConfigOf(context, text, path);
+  const config = (await import("./key-holder.ts")).serverConfigOf(context, text, path);
+  return config?.secure ? config : undefined;
 }
 
 /** A key without the setting `secure` counts too, because the setting may be misspelt. */
@@ -106,17 +139,17 @@ function mayBeSecure(text: string, variable: string | undefined): boolean {
   return values.length === 0 ? /\bclusterKey\b/.test(text) : values.some((value) => value !== "false");
 }
 
-async function serverOf(config: ServerConfig, source: string): Promise<SecureServer> {
+async function serverOf(config: ServerConfig, source: string, isKeyOptional: boolean): Promise<SecureServer> {
   const { keyHolderOf } = await import("./key-holder.ts");
   return {
     servers: config.servers.map(({ host, port }) => ({ host, port })),
     source,
     backupKeyFile: config.backup?.keyFile,
-    keyHolder(isOptional) {
+    keyHolder() {
       try {
         return keyHolderOf(config);
       } catch (error) {
-        if (!isOptional) throw error;
+        if (!isKeyOptional) throw error;
         return ignoreKvraftError(error);
       }
     },

@@ -14,16 +14,24 @@ fi
 systemctl daemon-reload
 # The next start may come unattended, after a crash or a reboot.
 check='kvraft server --check-config /etc/kvraft/kvraft.yml'
-# Only systemd reads a unit's variables and their files exactly as at a start, so it runs the check.
-set -- "--property=Environment=$(systemctl show --property=Environment --value kvraft)"
+variables=$(systemctl show --property=Environment --value kvraft)
+set --
 while read -r file; do
   [ -z "$file" ] || set -- "$@" "--property=EnvironmentFile=$file"
 done << END
 $(systemctl show --property=EnvironmentFiles --value kvraft | sed -E 's/(.*) \(ignore_errors=yes\)$/-\1/; s/ \(ignore_errors=no\)$//')
 END
-# shellcheck disable=SC2086
-if [ -e /etc/kvraft/kvraft.yml ] && ! problem=$(systemd-run --quiet --wait --pipe --collect --uid=kvraft \
-  --property=WorkingDirectory=/var/lib/kvraft "$@" /usr/bin/$check 2>&1 < /dev/null); then
+# Only systemd reads an EnvironmentFile exactly as at a start, and it needs D-Bus to return the output.
+run_check() {
+  if [ $# -eq 0 ]; then
+    cd /var/lib/kvraft && runuser -u kvraft -- env -S "$variables $check"
+  elif [ -S /run/dbus/system_bus_socket ]; then
+    # shellcheck disable=SC2086
+    systemd-run --quiet --wait --pipe --collect --uid=kvraft --property=WorkingDirectory=/var/lib/kvraft \
+      "--property=Environment=$variables" "$@" /usr/bin/$check < /dev/null
+  fi
+}
+if [ -e /etc/kvraft/kvraft.yml ] && ! problem=$(run_check "$@" 2>&1); then
   case $problem in
     *'the setting secure is missing'*)
       cat << 'END'

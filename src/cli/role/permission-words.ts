@@ -14,12 +14,13 @@ export const permissionFlags = [
   prefixFlag,
   { name: "range", summary: "followed by START END: the keys from START up to but not including END" },
   { name: "start", value: "KEY", summary: "this key and all keys after it", takesBytes: true },
+  { name: "end", value: "KEY", summary: "all keys before this key", takesBytes: true },
   allFlag,
 ] as const satisfies readonly Flag[];
 
 /** Parses the arguments after the role name, such as `read --prefix P`. Throws a UsageError if they are invalid. */
 export function permissionArgument(
-  call: Call<"prefix" | "range" | "start" | "all">,
+  call: Call<"prefix" | "range" | "start" | "end" | "all">,
   command: Syntax,
 ): RolePermission {
   const [, word = "", ...rest] = call.positionals;
@@ -30,16 +31,20 @@ export function permissionArgument(
   const keysWanted = flags.has("range") ? 2 : 1 - flags.size;
   if (flags.size > 1 || rest.length !== keysWanted)
     throw usageError(
-      `${command.name} needs exactly one of: KEY, --prefix P, --range START END, --start KEY, --all`,
+      `${command.name} needs exactly one of: KEY, --prefix P, --range START END, --start KEY, --end KEY, --all`,
       command,
     );
-  const [key, end] = rest.map((text) => decodeArgument(text, settings.encoding, "key"));
+  const given = flags.has("end")
+    ? [emptyBytes, bytesFlag(call, "end")!]
+    : rest.map((text) => decodeArgument(text, settings.encoding, "key"));
+  const [key, end] = given;
   if (key === undefined) {
     const prefix = flags.has("all") ? emptyBytes : bytesFlag(call, "prefix");
     return prefix === undefined ? { access, start: bytesFlag(call, "start")! } : { access, prefix };
   }
   if (end === undefined) return { access, key };
   if (compareBytes(key, end) < 0) return { access, start: key, end };
+  if (flags.has("end")) throw usageError("--end is empty, so no key is before it; give a key", command);
   const [from, to] = rest.map((text) => JSON.stringify(text));
   throw usageError(`The range from ${from} to ${to} has no keys; wanted a START before the END`, command);
 }

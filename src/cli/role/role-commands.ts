@@ -1,4 +1,5 @@
 import { withoutControls } from "../../lib/text.ts";
+import { usageError } from "../args.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
 import { nameArgument } from "../auth/login-options.ts";
 import type { Command } from "../context.ts";
@@ -111,6 +112,16 @@ function commandOnPermission(verb: "grant" | "revoke", texts: Texts): Command {
       const permission = permissionArgument(call, command);
       if (verb === "grant" && coversAllKeys(permission) && !call.flags.has("all"))
         throw emptyBoundError("prefix" in permission ? "prefix" : "start", command);
+      if (
+        verb === "grant" &&
+        call.flags.has("range") &&
+        "start" in permission &&
+        permission.start.length === 0
+      )
+        throw usageError(
+          "The START of --range is empty; to grant all keys before END, write --end END",
+          command,
+        );
       return async (client) => {
         await client.roles[verb](role, permission.access, permission);
         if (verb === "grant") await warnOfGrant(context, call.settings, client, role, permission);

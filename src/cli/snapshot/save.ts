@@ -1,4 +1,4 @@
-import { basename, dirname } from "node:path";
+import { basename, dirname, isAbsolute, resolve } from "node:path";
 import { type Address, parseAddress } from "../../address/address.ts";
 import { hasScheme, isKmsKey, parseS3Address, wantedKmsKey } from "../../address/s3-address.ts";
 import { judgeCluster } from "../../api/cluster-health.ts";
@@ -14,7 +14,7 @@ import { roundedSize, shellWord } from "../../lib/text.ts";
 import type { EntryRange, StoppedNode } from "../../offline/stopped-node.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import type { Call, Client, Context } from "../context.ts";
-import { type Endpoints, resolveEndpoints } from "../endpoints.ts";
+import { type Endpoints, namedBackupKeyFile, resolveEndpoints } from "../endpoints.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem, tellWarning, warnOfCompressedName } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
@@ -96,10 +96,10 @@ export const snapshotSaveCommand = defineCommand({
     const kmsKey = kmsKeyOf(context, call, path);
     if (kmsKey === undefined && hasScheme(path)) refuseEmpty(context, "KVRAFT_BACKUP_KMSKEY");
     // A stopped server's directory needs no configuration, so a broken one that nobody has named must not block its rescue.
-    const usesConfig =
-      context.prompt === undefined && (directory === undefined || call.settings.configPath !== undefined);
-    const endpoints = usesConfig ? await resolveEndpoints(context, call.settings) : undefined;
-    const configured = (endpoints ?? context.prompt)?.backupKeyFile;
+    const asksServers = context.prompt === undefined && directory === undefined;
+    const endpoints = asksServers ? await resolveEndpoints(context, call.settings) : undefined;
+    const found = endpoints ?? context.prompt;
+    const configured = found ? found.backupKeyFile : await namedBackupKeyFile(context, call.settings);
     const keyFile = await chooseKeyFile(context, call, { given: given.keyFile, configured, isForEtcd });
     const access = { ...given, keyFile, kmsKey };
     const saveOwn = (file: string) =>
@@ -125,7 +125,7 @@ export const snapshotSaveCommand = defineCommand({
     tellSaved(context, call, path, backup);
     if (keyFile !== given.keyFile && keyFile !== undefined)
       context.stderr.write(
-        `encrypted with backup.keyFile; to read it, add --backup-key ${shellWord(keyFile)}\n`,
+        `encrypted with backup.keyFile; to read it, add --backup-key ${shellWord(resolve(keyFile))}\n`,
       );
     return exitStatus.done;
   },
@@ -160,8 +160,11 @@ async function chooseKeyFile(
     if (!(error instanceof KvraftError)) throw error;
     throw new KvraftError(
       error.code,
-      `${error.message}. The server's configuration names that file as backup.keyFile. --backup-key FILE names ` +
-        "another one, and --unencrypted saves a plain backup",
+      `${error.message}. The server's configuration names that file as backup.keyFile. ` +
+        (isAbsolute(configured)
+          ? ""
+          : "Write its full path there, or run this command in the server's directory. ") +
+        "--backup-key FILE names another one, and --unencrypted saves a plain backup",
     );
   });
   return configured;

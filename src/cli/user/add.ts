@@ -9,7 +9,7 @@ import { tellWarning } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
-import { clusterUrlOf, drawPassword } from "./user-url.ts";
+import { clusterUrlOf, drawPassword, printUrl } from "./user-url.ts";
 
 export const userAddCommand = defineCommand({
   name: "user add",
@@ -66,7 +66,8 @@ export const userAddCommand = defineCommand({
           'authentication is disabled, so this URL may use all keys until "kvraft auth enable"',
         );
       const url = cluster && formatClientUrl({ ...cluster, login: { user, password: password! } });
-      printDone(context, settings, url ?? "OK", { ok: true, ...(url && { url }) });
+      if (url === undefined) printDone(context, settings, "OK", { ok: true });
+      else printUrl(context, settings, url);
       return exitStatus.done;
     });
   },

@@ -5,7 +5,7 @@ import { exitStatus } from "../exit-status.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { userArgument } from "./new-password.ts";
-import { clusterUrlOf, drawPassword } from "./user-url.ts";
+import { clusterUrlOf, drawPassword, printUrl } from "./user-url.ts";
 
 export const userRotateCommand = defineCommand({
   name: "user rotate",
@@ -38,7 +38,7 @@ export const userRotateCommand = defineCommand({
       const login = { user, password: drawPassword() };
       const url = formatClientUrl({ ...(await clusterUrlOf(context, settings, client)), login });
       await client.users.rotatePassword(user, login.password, { replace: flags.has("replace") });
-      printDone(context, settings, url, { ok: true, url });
+      printUrl(context, settings, url);
       return exitStatus.done;
     });
   },

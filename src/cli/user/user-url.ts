@@ -7,6 +7,7 @@ import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Client, Context, Settings } from "../context.ts";
 import { resolveEndpoints } from "../endpoints.ts";
+import { jsonLine } from "../output/output.ts";
 
 /** Returns a password of 142 random bits, which needs no escaping in a URL or a shell. */
 export const drawPassword: () => string = customAlphabet(
@@ -48,4 +49,9 @@ export async function clusterUrlOf(context: Context, settings: Settings, client:
     if (failures.length === results.length) throw noCa(failures[0]!);
   }
   return { servers, tls: trusted };
+}
+
+/** A script for the REPL gets the URL too, unlike a confirmation, because nothing can show its password again. */
+export function printUrl({ stdout }: Context, { format }: Settings, url: string): void {
+  stdout.write(format === "json" ? jsonLine({ ok: true, url }) : `${url}\n`);
 }

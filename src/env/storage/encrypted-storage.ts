@@ -199,7 +199,9 @@ export class EncryptedStorage implements BackupStorage {
       problem: hasKeys
         ? "it is encrypted with another key, or its first bytes are corrupt"
         : "it is encrypted",
-      advice: `name ${hasKeys ? "a file that has its key" : "its key file"} by --backup-key or backup.keyFile`,
+      advice:
+        `name ${hasKeys ? "a file that has its key" : "its key file"} by --backup-key, ` +
+        "or for a server by backup.keyFile",
     });
   }
 

@@ -75,7 +75,9 @@ describe.each([
 
     await server.stop();
     const stopped = ["-c", "kvraft.yml", "snapshot", "save", "stopped", "--data-dir=data", "--uncommitted"];
+    renameSync(join(cwd, "cluster.key"), join(cwd, "lost.key"));
     await kvraft(stopped, { cwd });
+    renameSync(join(cwd, "lost.key"), join(cwd, "cluster.key"));
     expect(kindOf("stopped")).toBe("encrypted");
     renameSync(join(cwd, "backup.key"), join(cwd, "moved.key"));
     expect(await save("without-key")).toEqual(refusal);

@@ -68,9 +68,10 @@ test("a file into which a URL is printed is for its owner alone", async () => {
   const modes = await site.run(`umask 022
     kvraft user add app --url > added
     kvraft user rotate app -o json > rotated
-    echo 'user rotate app --replace' | kvraft repl > typed
+    printf 'user rotate app --replace\\nuser add other --url\\n' | kvraft repl > typed
     kvraft user rotate app --finish > finished
     grep -l kvrafts:// added rotated typed finished; stat -c %a added rotated typed finished`);
+  expect(await site.run("grep -c kvrafts:// typed")).toBe("2\n");
   expect(modes).toBe("added\nrotated\ntyped\n600\n600\n600\n644\n");
 });
 

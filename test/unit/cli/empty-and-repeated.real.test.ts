@@ -3,10 +3,12 @@
 import { describe, expect, test } from "bun:test";
 import { globalFlags, parseCommandLine } from "../../../src/cli/args.ts";
 import { commands } from "../../../src/cli/commands.ts";
+import { permissionArgument } from "../../../src/cli/role/permission-words.ts";
 import { clientArgumentsOf } from "../../../src/client/client-variables.ts";
 import { clientVariables, GivenSettings, variableOf } from "../../../src/config/given-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { serverSettings } from "../../../src/config/settings.ts";
+import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { World } from "./world.ts";
 
 const words = (text) => text.trim().split(/\s+/);
@@ -155,11 +157,23 @@ describe("the flags of the commands", () => {
   /** What a command needs beside the flag, so that nothing else refuses it. */
   const needed = {
     "role grant": "r read",
+    "role revoke": "r read",
     undo: "1 --yes",
     rollback: "--to 1 --yes",
     delete: "--yes",
     list: "--depth 1",
   };
+
+  test("role grant refuses an empty START of --range, and --end says it", async () => {
+    const { status, err } = await new World().run("role", "grant", "r", "read", "--range", "", "m");
+    expect([status, err]).toEqual([2, expect.stringContaining("write --end END")]);
+    const { call, command } = parseCommandLine(["role", "grant", "r", "read", "--end", "m"], commands);
+    expect(permissionArgument(call, command)).toEqual({
+      access: "read",
+      start: toUtf8(""),
+      end: toUtf8("m"),
+    });
+  });
 
   // etcd's flags keep etcd's rules.
   test.each(commands.filter(({ name }) => name !== "etcd").map((command) => [command.name, command]))(

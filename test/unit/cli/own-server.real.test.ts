@@ -1,6 +1,7 @@
 // Goal: a configuration that a command finds and cannot use never leads to the next one, which is of another cluster.
 import { afterAll, expect, test } from "bun:test";
 import { chownSync, lchownSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { newClusterKey } from "../../../src/cli/cert/key.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
@@ -60,7 +61,8 @@ test("a usable ./kvraft.yml comes before the system's file, which must be usable
 
 test("the file of an open server leaves a command to the default servers, and not to a secure server", async () => {
   for (const open of [
-    `servers: [${trial}]\n`,
+    "servers: [localhost:5001]\n",
+    `servers: [${hostname()}:5002]\nsecure: false\n`,
     `servers: [db1]\nsecure: false\nclusterKey: k\nhistroy: 1\n`,
   ]) {
     expect(await targetOf({ "kvraft.yml": open })).toBe(guesses);
@@ -68,6 +70,44 @@ test("the file of an open server leaves a command to the default servers, and no
     expect(await targetOf(besideProduction(open))).toContain(`not that of a secure server, and ${system} is`);
   }
   expect(await targetOf({ [system]: null })).toBe(guesses);
+});
+
+test("a command reaches neither the default servers nor those of the user's file if ./kvraft.yml lists others", async () => {
+  const variables = { XDG_CONFIG_HOME: "/config" };
+  const withUserFile = (local) => ({
+    "kvraft.yml": local,
+    "/config/kvraft/client.yml": `servers: [${production}]`,
+  });
+  for (const text of [`servers: [${trial}]\ndataDir: d`, "servers: [stage1.invalid]\nsecure: false"])
+    expect(await targetOf({ "kvraft.yml": text })).toContain("other servers than the default ones");
+  for (const text of [`servers: [${trial}]\ndataDir: d`, secure(trial)])
+    expect(await targetOf(withUserFile(text), variables)).toContain(
+      "other servers than /config/kvraft/client.yml",
+    );
+  expect(await targetOf(withUserFile(`${secure(production)}x: 1`), variables)).toContain("by ./kvraft.yml");
+  for (const text of [undefined, secure(production), "apiVersion: v1\nsecure: true\n---\n"])
+    expect(await targetOf(withUserFile(text), variables)).toBe(production);
+});
+
+test.each(["kvraft.yml", "kvraft.client.yml"])(
+  "a broken link as %s does not lead to the system's file",
+  async (name) => {
+    const before = process.cwd();
+    process.chdir(temporaryDirectory());
+    try {
+      symlinkSync("moved", name);
+      expect(await targetOf(besideProduction(undefined))).toContain(
+        `${name}: it is a link to a missing file`,
+      );
+    } finally {
+      process.chdir(before);
+    }
+  },
+);
+
+test("a missing key that the variables name stops a command, as in the chart's hook", async () => {
+  const variables = { KVRAFT_SERVERS: production, KVRAFT_SECURE: "true", KVRAFT_CLUSTERKEY: `${key}.next` };
+  expect(await targetOf({}, { ...variables, KVRAFT_ENDPOINTS: production })).toContain("cluster.key.next");
 });
 
 test("the cluster key does not take the place of half a login", async () => {

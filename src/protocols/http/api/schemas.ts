@@ -196,9 +196,7 @@ export const schemas = {
     ...bytes("prefix"),
     ...bytes("start"),
     ...bytes("end"),
-    all: Type.Optional(
-      Type.Boolean({ description: "In a request: all keys. A grant refuses an empty prefix or start." }),
-    ),
+    all: Type.Optional(Type.Boolean({ description: "true, for all keys in a request" })),
   }),
   Version: open({ version: text, commit: text, runtime: text }),
 };

@@ -142,6 +142,8 @@ export const userRoutes: readonly Route[] = [
           throw badRequest(
             '"all" does not go together with a key, a prefix or a range; give only one of them',
           );
+        if (!all && Object.keys(bounds).length === 0)
+          throw badRequest('no keys are named; give "key", "prefix", "start" or "end", or "all":true');
         if (verb === "grant") refuseEmptyBounds(bounds);
         await call.client.roles[verb](
           call.given.role!,
@@ -216,6 +218,8 @@ function boundsOf(fields: Readonly<Record<string, string>>): Record<string, Byte
 
 /** An empty prefix or start often comes from a variable that was not set. */
 function refuseEmptyBounds({ prefix, start, end }: Readonly<Record<string, Bytes>>): void {
+  if (end?.length === 0)
+    throw badRequest('"end" is empty, so no key is before it; give one, or leave it out');
   if (prefix?.length !== 0 && start?.length !== 0) return;
   const explicit =
     end === undefined
