@@ -60,10 +60,12 @@ MACHINE_PROGRAMS := dist/kvraft dist/program/main.js dist/targets/linux-arm64/kv
 test-machines: $(MACHINE_PROGRAMS) ## systemd, packages, power cuts, memory limits, kubeadm, Helm and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units
 	@$(RUN) $@
 # Each part is a job of .github/workflows/long.yml.
-RELEASE_PARTS := unit e2e searches outside-1 outside-2 outside-3 slow-1 slow-2 slow-3 slow-4 machines kubelet seeds fuzz chaos mutations
-test-release: test-tools ## Every test, with fresh seeds, fuzzing and chaos. It takes hours, so PART=e2e runs one part (needs root, and what test-outside and test-machines need)
+RELEASE_PARTS := storage backups standby network upgrades etcd kubernetes packages cluster machines kubelet seeds worlds fuzz chaos mutations
+test-release: test-tools ## What .ci/run leaves out, by subject, and searches with fresh seeds. It takes hours, so PART=storage runs one part (needs root, and what test-outside and test-machines need)
 	$(if $(filter-out $(RELEASE_PARTS),$(PART)),$(error Cannot run the part $(PART): the parts are $(RELEASE_PARTS)))
-	@FRESH=1 $(MAKE) $(AGAIN) --keep-going -j1 $(addprefix release-,$(or $(PART),$(RELEASE_PARTS)))
+	@$(MAKE) $(AGAIN) --keep-going -j1 $(addprefix release-,$(or $(PART),$(RELEASE_PARTS)))
+test-results: $(STAMP) ## List the test files that have failed, were flaky or have not run on this commit
+	@$(BUN) test/results.ts
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/faults/sim/main.ts
 sim-standby: $(STAMP) ## A standby in the simulator, of kvraft or with SOURCE=etcd. RUNS, FROM, SEED and TRACE as for sim

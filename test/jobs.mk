@@ -5,17 +5,18 @@ PARTS := $(addprefix release-,$(RELEASE_PARTS))
 
 test-tools:
 	@.ci/install-tools --check $(PART)
-release-unit: check unit
-release-e2e: e2e
-release-searches: searches
+
+# The searches draw fresh seeds, so they can fail on an old fault. Each other part is a subject of test/parts.ts.
+SEARCHES := $(addprefix release-,seeds worlds fuzz chaos mutations)
+$(SEARCHES): export FRESH = 1
+release-machines release-kubelet: $(MACHINE_PROGRAMS)
+$(filter-out $(SEARCHES),$(PARTS)): build dist/bytecode/kvraft
+	@$(RUN) $(@:release-%=part-%)
+release-seeds: build dist/bytecode/kvraft
+	@$(RUN) more-seeds
 release-fuzz: fuzz fuzz-http
 release-mutations: mutations
-release-machines release-kubelet: $(MACHINE_PROGRAMS)
-$(filter release-outside-% release-slow-%,$(PARTS)): build
-$(filter release-slow-%,$(PARTS)): dist/bytecode/kvraft
-$(filter release-outside-% release-slow-%,$(PARTS)) release-machines release-kubelet:
-	@$(RUN) $(@:release-%=%)
-release-seeds: dist/notices
+release-worlds: dist/notices
 	@$(MAKE) $(AGAIN) sim RUNS=1000
 	@$(MAKE) $(AGAIN) sim-standby RUNS=200
 	@$(MAKE) $(AGAIN) sim-standby RUNS=200 SOURCE=etcd

@@ -2,8 +2,11 @@
  * Usage: bun test/run.ts [--list] SELECTION. Chooses test files by their path and suffixes (see README.md), and runs each in
  * the way of its kind. The Makefile builds what a selection needs. `--list` only prints the files.
  */
-import { readFileSync } from "node:fs";
-import { basename } from "node:path";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { drawsSeeds, hasSlowCases, isShortenedAtLanding, subjectOf } from "./parts.ts";
+import { recordResults } from "./results.ts";
 
 const { ONLY = "", LANES } = process.env;
 const all = [...new Bun.Glob("test/**/*.test.ts").scanSync()].sort();
@@ -20,9 +23,6 @@ function kindOf(file: string): string {
 }
 
 const ofKind = (...kinds: string[]) => all.filter((file) => kinds.includes(kindOf(file)));
-/** Every `count`-th file, from the `number`-th on. */
-const share = (number: number, count: number, files: string[]) =>
-  files.filter((_, at) => (at + 1) % count === number % count);
 
 const inVirtualTime = ofKind("unit").filter(
   (file) => /^test\/(unit|cluster)\//.test(file) && !has(file, "real", "long", "model", "release"),
@@ -30,36 +30,29 @@ const inVirtualTime = ofKind("unit").filter(
 const [fewWorlds, smoke] = ["test/faults/sim/few-worlds.test.ts", "test/e2e/smoke.test.ts"];
 const quick = [...inVirtualTime, fewWorlds, smoke];
 const rest = ofKind("unit", "e2e", "serial", "searches").filter((file) => !quick.includes(file));
-const kubelet = "test/machines/kubernetes.test.ts";
-/** With SLOW=1 these files have further tests or larger cases. The others only repeat more. */
-const slow = () =>
-  all.filter(
-    (file) =>
-      kindOf(file) !== "machines" && /\b(SLOW|isThorough|olderReleases)\b/.test(readFileSync(file, "utf8")),
-  );
+const landing = [
+  ...rest.filter((file) => !has(file, "release")),
+  ...ofKind("outside").filter((file) => has(file, "landing")),
+];
+const isInCi = (file: string) => quick.includes(file) || landing.includes(file);
 
 function filesOf(selection: string): string[] {
-  const [, name, number] = /^(.*?)(?:-(\d))?$/.exec(selection);
+  const subject = /^part-(.*)/.exec(selection)?.[1];
+  if (subject !== undefined)
+    return all.filter((file) => subjectOf(file) === subject && (!isInCi(file) || hasSlowCases(file)));
   const selections = {
     quick: () => quick,
     rest: () => rest,
-    landing: () => [
-      ...rest.filter((file) => !has(file, "release")),
-      ...ofKind("outside").filter((file) => has(file, "landing")),
-    ],
+    landing: () => landing,
     unit: () => ofKind("unit"),
     e2e: () => ofKind("e2e", "serial"),
     searches: () => ofKind("searches"),
-    outside: () =>
-      number
-        ? share(Number(number), 3, ofKind("outside"))
-        : all.filter((file) => file.startsWith(`test/e2e/outside/${ONLY}`)),
-    slow: () => share(Number(number), 4, slow()),
+    outside: () => all.filter((file) => file.startsWith(`test/e2e/outside/${ONLY}`)),
     "test-machines": () => all.filter((file) => file.startsWith(`test/machines/${ONLY}`)),
-    machines: () => ofKind("machines").filter((file) => file !== kubelet),
-    kubelet: () => [kubelet],
+    "more-seeds": () =>
+      all.filter((file) => drawsSeeds(file) || (landing.includes(file) && isShortenedAtLanding(file))),
   };
-  return selections[name]?.() ?? all.filter((file) => file === selection);
+  return selections[selection]?.() ?? all.filter((file) => file === selection);
 }
 
 /**
@@ -82,11 +75,20 @@ const commands = {
 };
 
 /** Resolves with whether the command has succeeded. */
-async function run(command: string[], files: string[] = []): Promise<boolean> {
-  const words = [...command, ...files.map((file) => `./${file}`)];
+async function succeeds(command: string[]): Promise<boolean> {
   return (
-    (await Bun.spawn(words, { env: process.env, stdio: ["inherit", "inherit", "inherit"] }).exited) === 0
+    (await Bun.spawn(command, { env: process.env, stdio: ["inherit", "inherit", "inherit"] }).exited) === 0
   );
+}
+
+/** Runs test files, and records the result of each. */
+async function run(command: string[], files: string[]): Promise<boolean> {
+  const reports = mkdtempSync(join(tmpdir(), "kvraft-reports-"));
+  const flags = ["--reporter=junit", `--reporter-outfile=${reports}/report.xml`];
+  const hasPassed = await succeeds([...command, ...flags, ...files.map((file) => `./${file}`)]);
+  await recordResults(files, reports, hasPassed);
+  rmSync(reports, { recursive: true });
+  return hasPassed;
 }
 
 /** Goes on after a failure, so that one run shows all failures. */
@@ -116,7 +118,13 @@ async function runBesideSearches(files: string[]): Promise<boolean> {
 
 /** A test repeats an installation that has failed here. */
 const installAhead = (...launcher: string[]) =>
-  run([...launcher, "test/timed", "installations", process.execPath, "test/e2e/outside/install-ahead.ts"]);
+  succeeds([
+    ...launcher,
+    "test/timed",
+    "installations",
+    process.execPath,
+    "test/e2e/outside/install-ahead.ts",
+  ]);
 
 async function runSelection(selection: string, files: string[]): Promise<boolean> {
   // The simulator changes classes of the product, so its worlds get a process of their own.
@@ -131,9 +139,11 @@ async function runSelection(selection: string, files: string[]): Promise<boolean
     process.env["LANDING"] = "1";
     return (await Promise.all([runBesideSearches(files), installAhead("nice")]))[0];
   }
-  if (/^(outside|slow)-/.test(selection)) await installAhead();
-  if (selection.startsWith("slow-")) process.env["SLOW"] = "1";
-  return runInTurn(files);
+  if (!selection.startsWith("part-")) return runInTurn(files);
+  if (files.some((file) => kindOf(file) === "outside")) await installAhead();
+  const hasPassed = await runInTurn(files.filter((file) => !hasSlowCases(file)));
+  process.env["SLOW"] = "1";
+  return (await runInTurn(files.filter(hasSlowCases))) && hasPassed;
 }
 
 const selection = process.argv.at(-1);

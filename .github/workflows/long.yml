@@ -20,7 +20,7 @@ jobs:
       fail-fast: false
       matrix:
         # RELEASE_PARTS of the Makefile; a test compares them.
-        part: [unit, e2e, searches, outside-1, outside-2, outside-3, slow-1, slow-2, slow-3, slow-4, machines, kubelet, seeds, fuzz, chaos, mutations]
+        part: [storage, backups, standby, network, upgrades, etcd, kubernetes, packages, cluster, machines, kubelet, seeds, worlds, fuzz, chaos, mutations]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     # The tests unpack Debian's packages. They also make namespaces, cgroups and loop devices, which needs these options.

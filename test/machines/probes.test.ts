@@ -10,7 +10,7 @@ test("the probes fail with a container's own cgroups or devices, and pass with t
   await using guest = await Guest.start({ files: [`${import.meta.dir}/../../.ci/install-tools`] });
   await guest.run(`modprobe loop
     for program in chromium zsh fish groff ip nft; do type $program || ln -s /bin/true /usr/bin/$program; done`);
-  const check = (setUp, flags = "", part = "outside-1") =>
+  const check = (setUp, flags = "", part = "storage") =>
     guest.run(
       `systemd-run -q --scope unshare --mount ${flags} sh -ec '${setUp}; /opt/install-tools --check ${part}' || echo failed`,
     );
@@ -20,7 +20,7 @@ test("the probes fail with a container's own cgroups or devices, and pass with t
   expect(await check(ownCgroups, "--cgroup")).toMatch(
     /^[^\n]*memory.max: Permission denied.* --cgroupns=host\nfailed$/,
   );
-  expect(await check(ownCgroups, "--cgroup", "unit")).toBe("");
+  expect(await check(ownCgroups, "--cgroup", "worlds")).toBe("");
   expect(await check("mount --bind /bin/false $(command -v nft)", "", "chaos")).toContain("install nftables");
   expect(await check("true")).toBe("");
   expect(await guest.run("udevadm settle; losetup; find /sys/fs/cgroup -name 'kvraft-probe-*'")).toBe("");

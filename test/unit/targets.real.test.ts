@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { outputOf, run } from "../e2e/outside/programs.ts";
+import { hasSlowCases, subjects } from "../parts.ts";
 import { cleanUp, temporaryDirectory } from "../support/processes/processes.ts";
 
 afterAll(cleanUp);
@@ -23,9 +24,12 @@ const all = [
   ...new Bun.Glob("{src,test,web,ops}/**/*{.,_}{test,spec}.{ts,tsx,js,jsx,mjs,cjs}").scanSync(),
 ].sort();
 
-test("make test-release runs every test file", async () => {
+test("the subjects of make test-release run what a landing leaves out, and repeat a file only for its slow cases", async () => {
   expect(all.length).toBeGreaterThan(700);
-  expect([...new Set(await filesOf("test-release"))]).toEqual(all);
+  const landing = await filesOf("test", "test-landing");
+  const release = await filesOf("test-release", `RELEASE_PARTS=${Object.keys(subjects).join(" ")}`);
+  expect(release).toEqual(all.filter((file) => !landing.includes(file) || hasSlowCases(file)));
+  expect(await filesOf("test-release")).toEqual(expect.arrayContaining(release));
 });
 
 test("the targets of the kinds run each test file once", async () => {
@@ -49,7 +53,7 @@ test("no test of a landing draws a seed by itself", async () => {
 });
 
 test.each([
-  ["test-release PART=nothing", "Cannot run the part nothing: the parts are unit e2e"],
+  ["test-release PART=nothing", "Cannot run the part nothing: the parts are storage backups"],
   ["test-outside ONLY=nothing --old-file=build", "no test file matches"],
 ])("make %s fails", async (words, message) => {
   const { status, stderr } = await run(["make", ...words.split(" ")], { env });
@@ -57,33 +61,48 @@ test.each([
   expect(status).toBe(2);
 });
 
-test.each(["quick", "rest", "landing", "unit", "e2e", "searches", "outside", "slow-1", "machines"])(
-  "a failed test fails the selection %s",
-  async (selection) => {
-    const cwd = temporaryDirectory();
-    for (const path of [
-      "run.ts",
-      "timed",
-      "e2e/outside/run-files",
-      "e2e/stock/with-debian-hosts",
-      "e2e/stock/debian.hosts",
-    ])
-      cpSync(join("test", path), join(cwd, "test", path));
-    await Bun.write(`${cwd}/test/e2e/outside/install-ahead.ts`, "");
-    const files = ["e2e/smoke", "e2e/a", "e2e/outside/a.landing", "faults/sim/a", "faults/sim/few-worlds"];
-    const write = (file, result) =>
-      Bun.write(`${cwd}/${file}`, `test("SLOW", () => expect(true).toBe(${result}));`);
-    for (const name of [...files, "machines/a", "unit/a", "unit/a.real"])
-      await write(`test/${name}.test.ts`, true);
-    const runner = (...words) => run([process.execPath, "test/run.ts", ...words, selection], { cwd, env });
-    expect(await runner()).toMatchObject({ status: 0 });
-    for (const file of (await runner("--list")).stdout.trim().split("\n")) {
-      await write(file, false);
-      expect(await runner(), file).toMatchObject({ status: 1 });
-      await write(file, true);
-    }
-  },
-);
+test.each([
+  "quick",
+  "rest",
+  "landing",
+  "unit",
+  "e2e",
+  "searches",
+  "outside",
+  "part-cluster",
+  "part-machines",
+])("a failed test fails the selection %s", async (selection) => {
+  const cwd = temporaryDirectory();
+  for (const path of [
+    "run.ts",
+    "parts.ts",
+    "results.ts",
+    "timed",
+    "e2e/outside/run-files",
+    "e2e/stock/with-debian-hosts",
+    "e2e/stock/debian.hosts",
+  ])
+    cpSync(join("test", path), join(cwd, "test", path));
+  await Bun.write(`${cwd}/test/e2e/outside/install-ahead.ts`, "");
+  const files = ["e2e/smoke", "e2e/a", "e2e/outside/a.landing", "faults/sim/a", "faults/sim/few-worlds"];
+  const write = (file, result) =>
+    Bun.write(`${cwd}/${file}`, `test("a", () => expect(true).toBe(${result}));`);
+  for (const name of [...files, "machines/a", "unit/a.release", "unit/a", "unit/a.real"])
+    await write(`test/${name}.test.ts`, true);
+  const runner = (...words) => run([process.execPath, "test/run.ts", ...words, selection], { cwd, env });
+  expect(await runner()).toMatchObject({ status: 0 });
+  const flaky = [];
+  for (const file of (await runner("--list")).stdout.trim().split("\n")) {
+    await write(file, false);
+    expect(await runner(), file).toMatchObject({ status: 1 });
+    await write(file, true);
+    // Without git, all runs count as those of one commit.
+    const { stdout } = await run([process.execPath, "test/results.ts"], { cwd, env });
+    expect(stdout).toContain(`flaky: ${file}\n`);
+    flaky.push(file);
+    expect(stdout.match(/^(flaky|failed): /gm)).toHaveLength(flaky.length);
+  }
+});
 
 /** Runs .ci/run in a project with one test file, on a machine that has these tools and cannot install others. */
 async function runCi(tools, tests) {
