@@ -122,12 +122,14 @@ test(
 
 test("mistakes in times, ids and names are usage errors, and no server is asked", async () => {
   const mistakes = {
-    "from 10ms to 10 years": ["0", "0s", "-5s", "9ms", "10", "10.0", "3654d", "soon", ""].flatMap((ttl) => [
+    "from 10ms to 10 years": ["0", "0s", "-5s", "9ms", "10", "10.0", "3654d", "soon"].flatMap((ttl) => [
       `put a 1 --ttl ${ttl}`,
       `expire a ${ttl}`,
       `lease grant ${ttl}`,
       `lock a --ttl ${ttl} -- true`,
     ]),
+    "--ttl is empty": ["put a 1 --ttl ", "lock a --ttl  -- true"],
+    "10 years": ["expire a ", "lease grant "],
     "16 hexadecimal digits": ["put a 1 --lease 12", "lease show xyz", "lease grant 1s --id 0000000000000000"],
     "needs -- and then the command": ["lock a", "lock a --", "elect a b"],
     "write -- before the command": ["lock a make", "lock a ls -l"],
