@@ -489,9 +489,8 @@ export class Replica extends MemberContext {
     const peer = this.peers.all.get(message.to);
     // A forwarded request that is large or lost must not hold up the acknowledgements behind it. A leader that commits
     // through those must also get the replies that confirm its reads.
-    const isHeldUp =
-      (message.kind === "append-entries-reply" && peer?.isCongested) ||
-      (message.kind === "heartbeat-reply" && peer?.isControlSilent);
+    const isReply = message.kind === "append-entries-reply" || message.kind === "heartbeat-reply";
+    const isHeldUp = isReply && (peer?.verdictFor(message) ?? "open") !== "open";
     if (isHeldUp && this.accepted.sendBack(message, this.boots.admittedBoot(message.to) ?? "")) return true;
     if (this.peers.send(message)) return true;
     const bootId = this.peers.isConnected(message) ? undefined : this.boots.admittedBoot(message.to);

@@ -14,6 +14,7 @@ import { type DialCredentials, type SecuredDialer, withCredentials } from "./dia
 import type { ExpectedCluster } from "./expected-cluster.ts";
 import { type Frame, frameKind } from "./frame.ts";
 import { type Hello, type HelloReply, noId } from "./hello.ts";
+import { LinkHistory } from "./link-health.ts";
 import { method } from "./method.ts";
 import {
   type CallFailure,
@@ -22,7 +23,6 @@ import {
   type PendingCall,
   PendingCalls,
 } from "./pending-calls.ts";
-import { SilenceDetector } from "./silence.ts";
 import type { Traffic } from "./traffic.ts";
 import {
   backOffMaxMs,
@@ -31,7 +31,6 @@ import {
   connectTimeoutMs,
   frameBodyBytesMax,
   helloServersBytesMax,
-  patientChecks,
   pendingCallsMax,
   silentChecks,
   stableMs,
@@ -125,13 +124,11 @@ export class ClientEnd {
    */
   #lateHandshakes = 0;
   #lastFailure: DialFailure | undefined = undefined;
-  readonly #silence: SilenceDetector;
+  readonly #history: LinkHistory;
   /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
   /** Whether the connection is in use. "resting": nothing was sent between two checks, so `#check` is a long timer. */
   #use: "used" | "unused" | "resting" = "unused";
-  /** Whether the previous connection was replaced in the middle of a transfer; see `patientChecks`. */
-  #hasLostTransfer = false;
   /** The `offset` of the newest request that has been answered on the current connection. */
   #answeredOffset = -1;
   readonly #backoff = new Backoff(backOffMinMs, backOffMaxMs);
@@ -162,7 +159,7 @@ export class ClientEnd {
       ...(options.outputKeptBytesMax === undefined ? {} : { outputKeptBytesMax: options.outputKeptBytesMax }),
       ...(options.closeGraceMs === undefined ? {} : { closeGraceMs: options.closeGraceMs }),
     };
-    this.#silence = new SilenceDetector(env.clock, checkEveryMs);
+    this.#history = new LinkHistory(env.clock, hello.role === "peer");
     this.#pendingCallsMax = options.pendingCallsMax ?? pendingCallsMax;
     this.#calls = new PendingCalls(
       env.clock,
@@ -244,7 +241,7 @@ export class ClientEnd {
 
   /** Whether a call would be sent at once: there is a connection, and its peer still seems to answer. */
   get isReady(): boolean {
-    return this.#connection?.isOpen === true && !this.#connection.isSilent;
+    return this.#connection?.isOpen === true && !this.#connection.health.isSilent;
   }
 
   /** @internal */
@@ -302,6 +299,29 @@ export class ClientEnd {
     this.#connection!.ping();
   }
 
+  /**
+   * Call this periodically; see `LinkHealth.checkProbe`.
+   *
+   * @internal
+   */
+  checkProbe(mayProbe: boolean): void {
+    const action = this.#connection?.health.checkProbe(mayProbe);
+    if (action === "release") this.release();
+    if (action !== "probe") return;
+    this.#connection!.probe();
+    this.check();
+  }
+
+  /**
+   * Whether a large request has stalled, and no probe has passed since then. Unlike the verdict `loses-large-packets`,
+   * this is also known during a silence and between two connections.
+   *
+   * @internal
+   */
+  get hasStalled(): boolean {
+    return this.#history.stalledBytes > 0;
+  }
+
   /** Enables metrics on the current connection: byte counts go to `traffic`, and ping times to `roundTrips`. */
   measure(traffic: Traffic, roundTrips: Histogram | undefined): void {
     if (this.#connection === undefined) return;
@@ -350,7 +370,7 @@ export class ClientEnd {
     if (this.#calls.size >= this.#pendingCallsMax)
       return call.resolve(failure("full", false, `${this.#calls.size} calls to ${this.#name} wait already`));
     const id = this.#calls.add(call);
-    if (this.#connection?.isSilent === false) this.#request(this.#connection, id, call);
+    if (this.#connection?.health.isSilent === false) this.#request(this.#connection, id, call);
     else this.#dial(this.#connectTimeoutMs);
   }
 
@@ -420,7 +440,8 @@ export class ClientEnd {
     for (const call of this.#calls.takeAll())
       call.resolve(failure("closed", call.offset >= 0, `${this.#name} was closed before it answered`));
     if (this.#connection === undefined) this.#closed.resolve();
-    else if (this.#connection.isSilent) this.#connection.terminate({ cause: "closed", text: silentText });
+    else if (this.#connection.health.isSilent)
+      this.#connection.terminate({ cause: "closed", text: silentText });
     else this.#closeInTime(this.#connection, this.#closed.promise);
     return this.#closed.promise;
   }
@@ -440,7 +461,7 @@ export class ClientEnd {
   }
 
   #dial(timeoutMs: number): void {
-    if (this.#attempt !== undefined || this.#connection?.isSilent === false) return;
+    if (this.#attempt !== undefined || this.#connection?.health.isSilent === false) return;
     this.#redial?.cancel();
     this.#redial = undefined;
     this.#dialledAtMs = this.#env.clock.monotonicMs();
@@ -486,7 +507,7 @@ export class ClientEnd {
     if (reply.servers !== "") this.#setServers(reply.servers);
     this.#clusterId = reply.clusterId;
     this.#connectedAt = this.#env.clock.monotonicMs();
-    this.#silence.reset();
+    connection.health.dialled(this.#history);
     this.#sendWaiting(connection);
     if (this.#options.keepConnected !== undefined) this.#checkLater();
     this.onChange(undefined);
@@ -514,10 +535,10 @@ export class ClientEnd {
     const old = this.#connection;
     if (old === undefined) return;
     this.#connection = undefined;
-    this.#hasLostTransfer = old.isTransferring;
     old.owner = retired;
     old.terminate({ cause: "closed", text: why });
     this.#tellLost(old, `${silentText}, and ${why}`);
+    old.health.ended(true);
   }
 
   #tellLost(connection: Connection<undefined>, why: string): void {
@@ -525,7 +546,7 @@ export class ClientEnd {
     for (const call of this.#calls.takeWhere(true))
       call.resolve(failure("lost", connection.link.hasTaken(call.offset), text));
     this.onChange(why);
-    this.#options.onLost?.(text, connection.isSilent);
+    this.#options.onLost?.(text, connection.health.isSilent);
   }
 
   #sendWaiting(connection: Connection<undefined>): void {
@@ -544,27 +565,28 @@ export class ClientEnd {
     if (isChecked || this.#closed !== undefined) return;
     this.#check?.cancel();
     this.#connection?.link.takeHeard();
-    this.#silence.reset();
+    this.#connection?.health.restartChecks();
     this.#check = this.#env.clock.after(checkEveryMs, this.#checkNow);
   }
 
   readonly #checkNow = (): void => {
     this.#check = undefined;
     const connection = this.#connection;
-    if (connection === undefined || connection.isSilent || this.#closed !== undefined) return;
-    if (this.#use === "resting") this.#silence.reset();
-    const misses = this.#silence.check(connection.link.takeHeard());
+    if (connection === undefined || connection.health.isSilent || this.#closed !== undefined) return;
+    const { health } = connection;
+    if (this.#use === "resting") health.restartChecks();
+    const action = health.check(connection.link.takeHeard());
+    const { misses } = health;
     if (misses > 0 && this.#calls.size > 0) this.onQuiet();
     const isWatched = misses > 0 || this.#calls.size > 0 || this.#options.keepConnected !== undefined;
-    const isPatient = this.#hasLostTransfer && connection.isTransferring && !connection.hasTransferred;
-    if (misses >= (isPatient ? patientChecks : silentChecks)) {
-      connection.markSilent();
+    if (action === "redial") {
+      connection.ping();
       this.#calls.fellSilent();
       if (this.#calls.size > 0 || this.#options.keepConnected !== undefined)
         this.#dial(this.#connectTimeoutMs);
       this.onSilent();
     } else if (isWatched) {
-      if (misses > 0 || (this.#hello.role === "peer" && connection.requests.isPending)) connection.ping();
+      if (action === "ping") connection.ping();
       const rests = this.#use !== "used" && misses === 0 && this.#calls.size === 0;
       this.#use = rests ? "resting" : "unused";
       const [{ clock }, pauseMs] = [this.#env, rests ? unusedCheckMs : checkEveryMs];
@@ -615,7 +637,6 @@ export class ClientEnd {
 
   #lost(connection: Connection<undefined>, closing: Closing): void {
     this.#connection = undefined;
-    this.#hasLostTransfer &&= !connection.hasTransferred;
     if (this.#closed !== undefined) {
       this.onChange("the client has closed it");
       this.#closed.resolve();
@@ -626,6 +647,7 @@ export class ClientEnd {
     // at once would be redialled in a tight loop.
     if (now - this.#connectedAt >= stableMs) this.#backoff.reset();
     this.#tellLost(connection, closing.text);
+    connection.health.ended(false);
     if (closing.cause === "closed" || now - this.#redialledAtOnceAt < backOffMaxMs) this.#dialLater();
     else this.#dialAtOnce(now);
   }
@@ -655,7 +677,7 @@ export class ClientEnd {
   /** Encodes `call` as a request frame and schedules a flush. Fails the call if the frame cannot be queued. */
   #request(connection: Connection<undefined>, id: number, call: PendingCall): void {
     call.deadlineAt = call.startedAt + call.timeoutMs;
-    if (this.gate?.holds(call) === true) return;
+    if (connection.health.isProbing || this.gate?.holds(call) === true) return;
     const offset = connection.link.outgoingOffset;
     const body = connection.begin(frameKind.request, call.method, id);
     if (body === undefined) {
@@ -699,7 +721,7 @@ export class ClientEnd {
    */
   #isHeldUp({ transferDeadlineAt, offset, startedAt }: PendingCall): boolean {
     if (transferDeadlineAt === undefined || offset <= this.#answeredOffset) return false;
-    return this.#connection !== undefined && this.#connection.progressAtMs > startedAt;
+    return this.#connection !== undefined && this.#connection.health.progressAtMs > startedAt;
   }
 
   /**
@@ -708,7 +730,10 @@ export class ClientEnd {
    */
   #extend(call: PendingCall): void {
     if (!this.#isHeldUp(call) || this.#connection!.arrivesAfter(call.transferDeadlineAt!)) return;
-    call.deadlineAt = Math.min(call.transferDeadlineAt!, this.#connection!.progressAtMs + call.timeoutMs);
+    call.deadlineAt = Math.min(
+      call.transferDeadlineAt!,
+      this.#connection!.health.progressAtMs + call.timeoutMs,
+    );
   }
 
   #expired(call: PendingCall): void {
@@ -726,7 +751,7 @@ export class ClientEnd {
   #slowLinkText(call: PendingCall): string | undefined {
     const connection = this.#connection;
     if (!this.#isHeldUp(call) || connection === undefined) return undefined;
-    if (call.deadlineAt - connection.progressAtMs > silentChecks * checkEveryMs) return undefined;
+    if (call.deadlineAt - connection.health.progressAtMs > silentChecks * checkEveryMs) return undefined;
     const ms = Math.round(call.deadlineAt - call.startedAt);
     return `${this.#name} did not answer within ${ms} ms, while data was still being transferred; allow a longer timeout`;
   }

@@ -5,10 +5,10 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Histogram } from "../lib/histogram.ts";
 import { ByteLink, type Closing, endedByPeer, type LinkOptions, type LinkOwner } from "./byte-link.ts";
-import { Delivery } from "./delivery.ts";
 import { beginFrame, endFrame, type Frame, type FrameKind, FrameParser, frameKind } from "./frame.ts";
 import type { Hello } from "./hello.ts";
 import type { ClusterKey } from "./key-proof.ts";
+import { LinkHealth } from "./link-health.ts";
 import type { Reservation } from "./memory/reservation.ts";
 import { methodName } from "./method.ts";
 import {
@@ -16,10 +16,7 @@ import {
   frameHeaderBytes,
   helloBytesMax,
   largeFrameBytesMin,
-  packetBytesMin,
-  rateMeasuredMs,
   unaskedPongBytesMin,
-  unaskedPongEveryMs,
 } from "./wire-limits.ts";
 
 /** The callbacks of a `Connection`. They are never called from inside a call that the owner makes to the connection. */
@@ -34,7 +31,7 @@ export interface ConnectionOwner<Context> {
   refuseLarge?(connection: Connection<Context>, method: number, requestId: number): boolean;
   /** Called when the output backlog has drained, so that the owner may produce replies again. See `isBacklogged`. */
   hasRoomAgain?(connection: Connection<Context>): void;
-  /** Called when a pong ends the silence that `markSilent` had begun. */
+  /** Called when a pong ends a silence. */
   answersAgain?(connection: Connection<Context>): void;
   /** Called with the first bytes, which may be those of another protocol. */
   began?(connection: Connection<Context>, bytes: Bytes): void;
@@ -45,6 +42,7 @@ export interface ConnectionOwner<Context> {
 /**
  * A connection that carries the frames of kvraft's own protocol, which nodes and clients speak. Its `ByteLink` queues and
  * sends the bytes. This class cuts received bytes into frames, counts requests and replies, and answers pings.
+ * It tells its `health` what it sends and receives.
  */
 export class Connection<Context = unknown> implements LinkOwner {
   /** Any data that the owner wants to keep with this connection. Undefined until the owner sets it. */
@@ -58,18 +56,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** The cluster key (a shared secret) with which the peer authenticated in the handshake. Undefined if it used none. */
   key: ClusterKey | undefined = undefined;
 
-  /** Follows the entries that a leader has sent; see `trackDelivery`. */
-  readonly delivery = new Delivery();
-  /** Follows the requests that a wrong MTU could stop, or else the last `probe`. */
-  requests = new Delivery();
-  /** Whether a probe, or the first kilobyte of a longer frame, has arrived. */
-  passesLargePackets = false;
-  /** How often bytes have arrived. */
-  readCount = 0;
-  /** When a reply or a part of a large frame last arrived, or the peer last reported a part of a large frame. */
-  progressAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether the bytes that are being read count for `progressAtMs`. */
-  #isProgress = false;
+  readonly health: LinkHealth;
   /** An optional histogram in which the connection records the round-trip times of its pings. */
   roundTrips: Histogram | undefined = undefined;
   /** The oldest unanswered ping, kept to measure its round-trip time. Set only if the histogram `roundTrips` exists. */
@@ -81,8 +68,6 @@ export class Connection<Context = unknown> implements LinkOwner {
   #skippedBytes = 0;
   /** The kind of the frame that is being written. */
   #kind: FrameKind = frameKind.message;
-  /** The first observation of the large frame that is arriving. */
-  #arrival = { atMs: 0, bytes: 0 };
   /** How many frames have arrived. */
   #frameCount = 0;
   /**
@@ -92,19 +77,9 @@ export class Connection<Context = unknown> implements LinkOwner {
    */
   #checked = { bytes: 0, frames: 0 };
 
-  /** Whether a frame has arrived that had taken several reads. */
-  #hasReceivedLarge = false;
-
-  /** The number of the first ping of the present silence; 0 if the peer answers. */
-  #silencePing = 0;
-  /** The number of the last ping that was sent. The first one is 1. */
-  #pingNumber = 0;
-  /** The sequence number of a received ping that still needs a pong. Undefined if there is none. */
-  #owedPong: number | undefined = undefined;
-  #lastPongAtMs = Number.NEGATIVE_INFINITY;
-
   constructor(clock: Clock, socket: Socket, owner: ConnectionOwner<Context>, options: LinkOptions) {
     this.#clock = clock;
+    this.health = new LinkHealth(clock);
     this.owner = owner;
     this.socket = socket;
     this.link = new ByteLink(clock, socket, this, options);
@@ -162,31 +137,12 @@ export class Connection<Context = unknown> implements LinkOwner {
     assert(length <= frameBodyBytesMax, "the body of a frame is at most frameBodyBytesMax bytes long");
     endFrame(writer, messageStart);
     this.link.end(this.#kind === frameKind.reply);
-    if (this.#kind === frameKind.request && length >= packetBytesMin)
-      this.requests.queued(this.#pingNumber + 1, length);
-  }
-
-  /** Lets `delivery` follow the frames that have been queued. */
-  trackDelivery(): void {
-    this.delivery.queued(this.#pingNumber + 1);
-  }
-
-  /** Whether a replacement of this connection would have to send or to receive a frame again from its first byte. */
-  get isTransferring(): boolean {
-    return this.delivery.isPending || this.#parser.partialBytes > 0;
-  }
-
-  /** Whether such a transfer has been completed on this connection. */
-  get hasTransferred(): boolean {
-    return this.delivery.hasSucceeded || this.#hasReceivedLarge;
+    if (this.#kind === frameKind.request) this.health.requestQueued(length);
   }
 
   /** Whether the frame that is arriving would be complete only after `atMs`, if it keeps its rate. */
   arrivesAfter(atMs: number): boolean {
-    const missingBytes = this.#parser.incomplete(unaskedPongBytesMin)?.missingBytes;
-    const nowMs = this.#clock.monotonicMs();
-    const [ms, bytes] = [nowMs - this.#arrival.atMs, this.#parser.partialBytes - this.#arrival.bytes];
-    return missingBytes !== undefined && ms >= rateMeasuredMs && nowMs + (missingBytes * ms) / bytes > atMs;
+    return this.health.arrivesAfter(this.#parser.incomplete(unaskedPongBytesMin)?.missingBytes, atMs);
   }
 
   /** Queues a frame whose body is already encoded. Does nothing if the connection is closing. */
@@ -245,16 +201,6 @@ export class Connection<Context = unknown> implements LinkOwner {
 
   // ---- Pings and pongs, which detect an unresponsive peer ----
 
-  /** Whether the peer seems unresponsive. True from a call of `markSilent` until it shows again that it receives. */
-  get isSilent(): boolean {
-    return this.#silencePing > 0;
-  }
-
-  markSilent(): void {
-    this.#silencePing = this.#pingNumber + 1;
-    this.ping();
-  }
-
   /**
    * Sends a ping to learn whether the peer is alive. Sends none in two cases:
    * - The peer has half-closed the connection, so it cannot answer.
@@ -262,18 +208,15 @@ export class Connection<Context = unknown> implements LinkOwner {
    */
   ping(): void {
     if (!this.#isEstablished || this.link.isPeerEnded) return;
-    this.#pingNumber = (this.#pingNumber + 1) >>> 0;
-    if (this.roundTrips !== undefined)
-      this.#timedPing ??= { number: this.#pingNumber, atMs: this.#clock.monotonicMs() };
-    this.#sendNow(frameKind.ping, this.#pingNumber);
+    const number = this.health.nextPing();
+    if (this.roundTrips !== undefined) this.#timedPing ??= { number, atMs: this.#clock.monotonicMs() };
+    this.#sendNow(frameKind.ping, number);
   }
 
-  /** Sends a ping of this size. `requests` then follows only that ping. */
-  probe(bytes: number): void {
-    this.#pingNumber = (this.#pingNumber + 1) >>> 0;
-    this.requests = new Delivery();
-    this.requests.queued(this.#pingNumber, bytes);
-    this.queue(frameKind.ping, 0, new Uint8Array(bytes), this.#pingNumber);
+  /** Sends a padded ping; see `LinkHealth.checkProbe`. */
+  probe(): void {
+    const { number, bytes } = this.health.nextProbe();
+    this.queue(frameKind.ping, 0, new Uint8Array(bytes), number);
     this.flush();
   }
 
@@ -283,32 +226,7 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.#timedPing = undefined;
     }
     this.link.heard();
-    const isDelivering = this.delivery.showsProgress(number);
-    this.delivery.ponged(number);
-    this.requests.ponged(number);
-    if (number === 0) this.#isProgress = true;
-    // A pong for an older ping may have been sent before the peer went silent. It counts only if it shows that entries
-    // arrive, because the later pings wait behind those, and a replacement would have to send them again.
-    if (!this.isSilent || (number < this.#silencePing && !isDelivering)) return;
-    this.#silencePing = 0;
-    this.owner.answersAgain?.(this);
-  }
-
-  /**
-   * Whether to send a pong although no ping has arrived. While the peer sends a large frame, its pings are queued behind
-   * that frame, so this side cannot answer them. Without extra pongs, the peer might hear nothing and conclude that this
-   * side is dead.
-   */
-  #isPongDue(arrivingBytes: number): boolean {
-    if (!this.#isEstablished || arrivingBytes < unaskedPongBytesMin) return false;
-    return this.#clock.monotonicMs() - this.#lastPongAtMs >= unaskedPongEveryMs;
-  }
-
-  #pong(): void {
-    const number = this.#owedPong ?? 0;
-    this.#owedPong = undefined;
-    this.#lastPongAtMs = this.#clock.monotonicMs();
-    this.#sendNow(frameKind.pong, number);
+    if (this.health.ponged(number)) this.owner.answersAgain?.(this);
   }
 
   #sendNow(kind: FrameKind, number: number): void {
@@ -331,12 +249,11 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   read(bytes: Bytes): Bytes {
-    this.readCount++;
+    this.health.readBegan(this.#parser.partialBytes);
     if (this.#frameCount === 0 && this.#parser.partialBytes === 0) this.owner.began?.(this, bytes);
     if (!this.isOpen) return emptyBytes;
     if (this.#skippedBytes > 0) return this.#skip(bytes);
     const framesBefore = this.#frameCount;
-    const wasArriving = this.#parser.partialBytes >= unaskedPongBytesMin;
     this.#parser.feed(bytes);
     try {
       if (!this.#readFrames()) return emptyBytes;
@@ -350,27 +267,15 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.link.terminate({ cause: "protocol", text: error });
       return emptyBytes;
     }
-    this.#hasReceivedLarge ||= wasArriving && this.#frameCount > framesBefore;
-    if (partialBytes >= unaskedPongBytesMin) {
-      if (!wasArriving || this.#frameCount > framesBefore)
-        this.#arrival = { atMs: this.#clock.monotonicMs(), bytes: partialBytes };
-      this.passesLargePackets = true;
-      this.#heardProgress();
-    }
-    if (this.#isProgress) this.progressAtMs = this.#clock.monotonicMs();
-    this.#isProgress = false;
-    if (this.#owedPong !== undefined || this.#isPongDue(partialBytes)) this.#pong();
+    if (this.health.readEnded(partialBytes, this.#frameCount > framesBefore)) this.link.heard();
+    const pong = this.#isEstablished ? this.health.takePong() : undefined;
+    if (pong !== undefined) this.#sendNow(frameKind.pong, pong);
     const large = this.#parser.incomplete(largeFrameBytesMin);
     if (large !== undefined && this.owner.refuseLarge?.(this, large.method, large.requestId) === true) {
       this.#skippedBytes = large.missingBytes;
       this.#parser.drop();
     }
     return this.#parser.takeUnread();
-  }
-
-  #heardProgress(): void {
-    this.link.heard();
-    this.#isProgress = true;
   }
 
   #skip(bytes: Bytes): Bytes {
@@ -400,13 +305,15 @@ export class Connection<Context = unknown> implements LinkOwner {
     const isHello = frame.kind === frameKind.hello || frame.kind === frameKind.helloReply;
     if (isHello && this.#isEstablished) throw new DecodeError("a hello arrived after the first one");
     if (frame.kind === frameKind.request) this.link.requestArrived();
-    if (frame.kind === frameKind.reply) this.#heardProgress();
+    if (frame.kind === frameKind.reply) {
+      this.link.heard();
+      this.health.replied();
+    }
     // A client that says goodbye reads no more replies. Close the connection, so that no work is wasted on any requests
     // that follow.
     if (frame.kind === frameKind.goodbye) return this.link.close(endedByPeer);
     if (this.#isEstablished && (frame.kind === frameKind.ping || frame.kind === frameKind.pong)) {
-      this.passesLargePackets ||= frame.limit > frame.offset;
-      if (frame.kind === frameKind.ping) this.#owedPong = frame.requestId;
+      if (frame.kind === frameKind.ping) this.health.pinged(frame.requestId, frame.limit > frame.offset);
       else this.#ponged(frame.requestId);
       return;
     }
@@ -425,7 +332,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   drained(): void {
     // A peer that seems unresponsive must answer a ping to count as alive again. No ping could be sent while
     // the send buffer was full. The buffer has room now, so send one.
-    if (this.isSilent) this.ping();
+    if (this.health.isSilent) this.ping();
   }
 
   ended(): void {

@@ -8,10 +8,11 @@ export class Delivery {
   hasSucceeded = false;
   /** The size of the largest frame that was tracked since all were last confirmed. */
   largestBytes = 0;
+  /** How many pongs have shown progress. */
+  progressCount = 0;
   /** The numbers of the first pings behind the oldest and the newest unconfirmed frame; 0 if there is no such frame. */
   #oldestPing = 0;
   #newestPing = 0;
-  #hasProgress = false;
 
   get isPending(): boolean {
     return this.#oldestPing > 0;
@@ -30,17 +31,10 @@ export class Delivery {
 
   ponged(number: number): void {
     if (!this.showsProgress(number)) return;
-    this.#hasProgress = true;
+    this.progressCount++;
     if (number === 0) return;
     this.hasSucceeded = true;
     this.#oldestPing = number >= this.#newestPing ? 0 : number + 1;
     if (!this.isPending) this.largestBytes = 0;
-  }
-
-  /** Returns whether the other side has shown progress since the last call. */
-  takeProgress(): boolean {
-    const hasProgress = this.#hasProgress;
-    this.#hasProgress = false;
-    return hasProgress;
   }
 }

@@ -323,6 +323,7 @@ export class Listener<Context = unknown> {
     if (frame.kind !== frameKind.hello) throw new DecodeError("the first frame is no hello");
     const hello = decodeHello(frame.reader());
     connection.hello = hello;
+    connection.health.accepted(hello.hasStalled === true);
     if (hello.purpose === "locate") return this.#locate(connection);
     const refusal = this.#refusalOf(hello, connection);
     if (refusal !== undefined) this.#refuse(connection, refusal);

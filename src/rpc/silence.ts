@@ -8,13 +8,13 @@ import type { Clock } from "../env/clock.ts";
  * would make healthy peers look unresponsive.
  */
 export class SilenceDetector {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #everyMs: number;
   #misses = 0;
   #checkedAtMs: number;
 
   /** `everyMs` is the time between two checks. */
-  constructor(clock: Clock, everyMs: number) {
+  constructor(clock: Pick<Clock, "monotonicMs">, everyMs: number) {
     this.#clock = clock;
     this.#everyMs = everyMs;
     this.#checkedAtMs = clock.monotonicMs();

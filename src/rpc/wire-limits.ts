@@ -207,6 +207,8 @@ export const unaskedPongEveryMs = 200;
 export const packetBytesMin = 512;
 /** A frame of this size fills a packet on every Ethernet, also with jumbo frames. */
 export const packetBytesMax = 9216;
+/** A probe that is lost holds up the requests until its connection is replaced, so probes are this many ms apart. */
+export const probeEveryMs = 5_000;
 /** The rate at which a frame arrives counts after this many ms. */
 export const rateMeasuredMs = 500;
 /**

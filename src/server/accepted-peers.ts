@@ -58,7 +58,7 @@ export class AcceptedPeers implements AcceptedConnections {
   sendBack(message: RaftMessage, bootId: string): boolean {
     const connection = this.#of(message.to, bootId, purposeOf(message));
     const isSent = tell(connection, raftMethods[message.kind], (body) => encodeMessage(body, message));
-    if (isSent && carriesEntries(message)) connection!.trackDelivery();
+    if (isSent && carriesEntries(message)) connection!.health.entriesQueued();
     return isSent;
   }
 

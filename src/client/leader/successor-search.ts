@@ -36,7 +36,7 @@ export class SuccessorSearch {
   /** `replaced` is called if another member leads before `end` receives anything. */
   begin(end: ClientEnd, replaced?: () => void): void {
     if (this.#search.isPinned || this.#scope.isClosed) return;
-    this.#quiet.set(end, { readCount: end.connection?.readCount, replaced });
+    this.#quiet.set(end, { readCount: end.connection?.health.readCount, replaced });
     if (!this.#isAsking) this.#scope.after(askEveryMs, () => this.#askAll());
     this.#isAsking = true;
   }
@@ -44,7 +44,7 @@ export class SuccessorSearch {
   /** Forgets the connections that have received something since, and those for which no call waits any more. */
   #prune(): void {
     for (const [end, { readCount }] of this.#quiet)
-      if (end.connection?.readCount !== readCount || !end.hasCalls || this.#scope.isClosed)
+      if (end.connection?.health.readCount !== readCount || !end.hasCalls || this.#scope.isClosed)
         this.#quiet.delete(end);
   }
 

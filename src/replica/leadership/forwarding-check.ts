@@ -51,13 +51,15 @@ export class ForwardingCheck implements BackgroundJob {
   /** Whether the `problem` also stops small requests. */
   get isDisconnected(): boolean {
     const { raft, peers } = this.#replica;
-    return this.problem !== undefined && peers.bulkTo(raft.leader!)?.isSilent !== false;
+    return (
+      this.problem !== undefined && (peers.bulkTo(raft.leader!)?.health.verdict ?? "silent") === "silent"
+    );
   }
 
   /** Whether this member could forward any request to the node. */
   reaches(id: NodeId): boolean {
-    const { peers } = this.#replica;
-    return peers.bulkTo(id)?.isSilent === false && !peers.all.get(id)!.hasStalled;
+    const verdict = this.#replica.peers.bulkTo(id)?.health.verdict;
+    return verdict === "open" || verdict === "slow";
   }
 
   tick(): void {
@@ -77,9 +79,9 @@ export class ForwardingCheck implements BackgroundJob {
     const [ids, before] = [voters(raft.configuration), this.#readCount];
     this.#readCount = 0;
     for (const id of ids) {
-      const connection = accepted.bulkFrom(id, boots.admittedBoot(id) ?? "");
-      if (connection !== undefined && (!connection.hello?.hasStalled || connection.passesLargePackets))
-        this.#readCount += connection.readCount;
+      const health = accepted.bulkFrom(id, boots.admittedBoot(id) ?? "")?.health;
+      if (health !== undefined && health.verdict !== "loses-large-packets")
+        this.#readCount += health.readCount;
     }
     return ids.length <= 1 || this.#readCount !== before;
   }

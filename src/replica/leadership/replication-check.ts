@@ -42,6 +42,8 @@ export class ReplicationCheck implements BackgroundJob {
   readonly #stopwatch: Stopwatch;
   readonly #stallMs: number;
   readonly #followers = new Map<NodeId, Follower>();
+  /** The `progressCount` of each connection when it was last read. */
+  readonly #progressCounts = new WeakMap<BulkConnection, number>();
   #commit: Index = 0;
   /** The entry that this node last could not get to a quorum. */
   #blockedIndex: Index = 0;
@@ -89,19 +91,29 @@ export class ReplicationCheck implements BackgroundJob {
     const follower = this.#followers.get(id) ?? { match, stalledMs: 0, connection, restarts: 0 };
     this.#followers.set(id, follower);
     if (match !== follower.match) follower.restarts = 0;
-    else if (connection !== follower.connection && follower.connection?.delivery.isPending)
+    else if (connection !== follower.connection && follower.connection?.health.entries.isPending)
       follower.restarts++;
-    const hasPong = connection?.delivery.takeProgress() === true;
-    const isDelivering = hasPong && (follower.restarts < restartsMax || connection.delivery.hasSucceeded);
+    const hasPong = connection !== undefined && this.#hasNewPong(connection);
+    const isDelivering =
+      hasPong && (follower.restarts < restartsMax || connection.health.entries.hasSucceeded);
     const hasProgress = isDelivering || match !== follower.match;
     follower.match = match;
     follower.connection = connection;
     if (hasProgress || match > this.#commit) follower.stalledMs = 0;
     // A new connection carries only empty probes at first. That is neither progress nor a stall.
-    else if (connection === undefined || connection.delivery.isPending) {
+    else if (connection === undefined || connection.health.entries.isPending) {
       const before = follower.stalledMs;
       follower.stalledMs += passedMs;
       if (Math.floor(follower.stalledMs / pingAfterMs) > Math.floor(before / pingAfterMs)) connection?.ping();
     }
+  }
+
+  #hasNewPong(connection: BulkConnection): boolean {
+    const [before, count] = [
+      this.#progressCounts.get(connection) ?? 0,
+      connection.health.entries.progressCount,
+    ];
+    this.#progressCounts.set(connection, count);
+    return count > before;
   }
 }

@@ -9,20 +9,19 @@ import { ClientEnd, type DialFailure } from "../../rpc/client-end.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import type { Frame } from "../../rpc/frame.ts";
 import { type HelloReply, makeHello, type ProcessStart } from "../../rpc/hello.ts";
+import type { LinkHealth, LinkVerdict } from "../../rpc/link-health.ts";
 import type { CallFailure, CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { Traffic } from "../../rpc/traffic.ts";
-import { packetBytesMax } from "../../rpc/wire-limits.ts";
 import type { FeatureLevel } from "../../wire/feature-level.ts";
 import { titleOf } from "../members/profile.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 import { ExitDetector } from "./exit-detector.ts";
-import { MtuProbe } from "./mtu-probe.ts";
 import { carriesEntries, encodeMessage, type PeerPurpose, purposeOf, raftMethods } from "./raft-messages.ts";
 
-export type BulkConnection = Pick<
-  Connection,
-  "delivery" | "hello" | "isSilent" | "passesLargePackets" | "ping" | "readCount"
->;
+/** What the layers above may know of a connection: its verdict, and counters by which they time their own deadlines. */
+export interface BulkConnection extends Pick<Connection, "ping"> {
+  readonly health: Readonly<Pick<LinkHealth, "verdict" | "readCount" | "entries">>;
+}
 
 export interface PeerOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
@@ -117,7 +116,6 @@ export class Peer {
   /** For each connection, the boot id of the peer. The peer picks a new random boot id each time its process starts. */
   readonly #boots: Record<PeerPurpose, string> = { control: "", bulk: "" };
   readonly #exitDetector: ExitDetector;
-  readonly #mtuProbe: MtuProbe;
   /** The last log line about this peer. The same line is not written twice in a row. */
   #told = "";
 
@@ -131,9 +129,7 @@ export class Peer {
     this.#name = titleOf({ address: formatAddress(parsed), name });
     this.#options = options;
     this.#exitDetector = new ExitDetector(options.env.clock, nodeId);
-    this.#mtuProbe = new MtuProbe(options.env.clock);
     this.#ends = { control: this.#dial("control", parsed), bulk: this.#dial("bulk", parsed) };
-    this.#ends.bulk.gate = this.#mtuProbe;
   }
 
   send(message: RaftMessage): boolean {
@@ -143,7 +139,7 @@ export class Peer {
     if (body === undefined) return false;
     encodeMessage(body, message);
     this.#ends[purpose].endMessage();
-    if (carriesEntries(message)) this.#ends.bulk.connection?.trackDelivery();
+    if (carriesEntries(message)) this.#ends.bulk.connection?.health.entriesQueued();
     return true;
   }
 
@@ -152,25 +148,19 @@ export class Peer {
     return this.#mayUse("bulk") ? this.#ends.bulk.connection : undefined;
   }
 
-  /** Whether this node's large requests seem not to reach the peer; see `MtuProbe`. */
+  /** Returns the verdict on the connection that would carry this message, if there is one. */
+  verdictFor(message: RaftMessage): LinkVerdict | undefined {
+    return this.#ends[purposeOf(message)].connection?.health.verdict;
+  }
+
+  /** See `ClientEnd.hasStalled`. It chooses the words of a report, and decides nothing. */
   get hasStalled(): boolean {
-    return this.#mtuProbe.hasStalled;
+    return this.#ends.bulk.hasStalled;
   }
 
-  /** Whether a message on the connection for entries and requests could wait behind a request, or be lost with one. */
-  get isCongested(): boolean {
-    const { connection } = this.#ends.bulk;
-    if (connection === undefined) return false;
-    return connection.isSilent || this.hasStalled || connection.requests.largestBytes >= packetBytesMax;
-  }
-
-  /** Whether the connection for heartbeats and votes is open, but gets no answer. */
-  get isControlSilent(): boolean {
-    return this.#ends.control.connection?.isSilent === true;
-  }
-
+  /** Only a follower probes, because a leader's entries must not wait. It probes a former leader too. */
   probe(isFollower: boolean): void {
-    if (this.#mayUse("bulk")) this.#mtuProbe.tick(this.#ends.bulk, isFollower);
+    if (this.#mayUse("bulk")) this.#ends.bulk.checkProbe(isFollower);
   }
 
   isConnected(message: RaftMessage): boolean {
@@ -270,17 +260,17 @@ export class Peer {
       ...(start && { start }),
       ...(level > 1 && { level }),
     };
-    const [{ memberAt }, probe] = [this.#options, this.#mtuProbe];
+    const { memberAt } = this.#options;
     const hello = {
       ...makeHello({ clusterId, nodeId, role: "peer", purpose, ...fields }),
       get memberAt() {
         return memberAt?.();
       },
       get hasStalled() {
-        return purpose === "bulk" && probe.hasStalled;
+        return end.hasStalled;
       },
     };
-    return new ClientEnd(env, address, hello, {
+    const end: ClientEnd = new ClientEnd(env, address, hello, {
       keepConnected: { chance },
       outputKeptBytesMax: windowBytesMax,
       onFrame: (frame) => {
@@ -290,11 +280,11 @@ export class Peer {
       onLost: (text, wasSilent) => this.#lost(purpose, text, wasSilent),
       onDialFailed: (failure) => this.#failed(purpose, failure),
     });
+    return end;
   }
 
   #connected(purpose: PeerPurpose, reply: HelloReply): void {
     this.#ends[purpose].measure(this.#traffic, purpose === "control" ? this.roundTrips : undefined);
-    if (purpose === "bulk") this.#mtuProbe.connected(this.#ends.bulk.connection);
     const isGone = purpose === "control" && this.#exitDetector.hasExited({ kind: "answer", reply });
     if (reply.nodeId === this.#nodeId) {
       this.#boots[purpose] = reply.bootId;
@@ -313,8 +303,6 @@ export class Peer {
   }
 
   #lost(purpose: PeerPurpose, text: string, wasSilent: boolean): void {
-    const isProbed = wasSilent && this.hasStalled;
-    if (purpose === "bulk") this.#mtuProbe.lost();
     // Ignore the loss of a connection on which the peer's identity was not verified: such a connection was never in use.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
@@ -322,7 +310,7 @@ export class Peer {
     // not start it if the peer only stopped answering (`wasSilent`), because the cause may be a network partition.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
     // Each lost probe replaces the connection.
-    if (purpose === "control" || !isProbed) this.#tell(text);
+    if (!wasSilent || !this.#ends[purpose].hasStalled) this.#tell(text);
   }
 
   #failed(purpose: PeerPurpose, failure: DialFailure): void {

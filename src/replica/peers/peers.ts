@@ -38,16 +38,7 @@ export class Peers {
 
   get all(): ReadonlyMap<
     NodeId,
-    Pick<
-      Peer,
-      | "address"
-      | "isReachable"
-      | "hasStalled"
-      | "isCongested"
-      | "isControlSilent"
-      | "roundTrips"
-      | "failedSends"
-    >
+    Pick<Peer, "address" | "isReachable" | "hasStalled" | "verdictFor" | "roundTrips" | "failedSends">
   > {
     return this.#peers;
   }
@@ -166,7 +157,7 @@ export class Peers {
     for (const [nodeId, peer] of this.#peers) if (nodeId !== leader) peer.abandonLeaderCalls();
   }
 
-  /** Call this periodically; see `MtuProbe`. */
+  /** Call this periodically; see `LinkHealth.checkProbe`. */
   probe(isFollower: boolean): void {
     for (const peer of this.#peers.values()) peer.probe(isFollower);
   }

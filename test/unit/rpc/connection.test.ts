@@ -6,6 +6,7 @@ import { DecodeError } from "../../../src/lib/codec.ts";
 import type { Closing, LinkOptions } from "../../../src/rpc/byte-link.ts";
 import { Connection, type ConnectionOwner } from "../../../src/rpc/connection.ts";
 import { type Frame, frameKind } from "../../../src/rpc/frame.ts";
+import { LinkHistory } from "../../../src/rpc/link-health.ts";
 import { ManualClock, MemoryNet, type MemorySocket } from "../../support/simulated/memory-net.ts";
 
 const seed = Number(process.env["SEED"] ?? 20260723);
@@ -365,35 +366,41 @@ test("on a dialled connection only replies and pongs show that the peer receives
   expect(far.link.takeHeard()).toBe(true);
 });
 
+function markSilent(connection: Connection, clock): void {
+  connection.health.dialled(new LinkHistory(clock, true));
+  while (connection.health.check(false) !== "redial");
+  connection.ping();
+}
+
 test("a silence ends only with the answer to a ping that was sent during the silence", () => {
   const { clock, near, far, farSocket } = pair(new Prng(seed));
   farSocket.isSilent = true;
   near.ping();
   clock.run(20);
-  near.markSilent();
-  expect(near.isSilent).toBe(true);
+  markSilent(near, clock);
+  expect(near.health.isSilent).toBe(true);
   // These are a message, and the answer to the ping before the silence.
   post(far, frameKind.message, 0, toUtf8("m"));
   far.flush();
   farSocket.isSilent = false;
   farSocket.deliverAgain();
   clock.run(1);
-  expect(near.isSilent).toBe(true);
+  expect(near.health.isSilent).toBe(true);
   clock.run(20);
-  expect(near.isSilent).toBe(false);
+  expect(near.health.isSilent).toBe(false);
 });
 
 test("a silence ends although another ping was sent before the answer arrived", () => {
   const { clock, near, nearSocket, farSocket } = pair(new Prng(seed));
   farSocket.isSilent = true;
-  near.markSilent();
+  markSilent(near, clock);
   clock.run(20);
   nearSocket.isSilent = true;
   near.ping();
   farSocket.isSilent = false;
   farSocket.deliverAgain();
   clock.run(20);
-  expect(near.isSilent).toBe(false);
+  expect(near.health.isSilent).toBe(false);
 });
 
 test.each([
@@ -403,13 +410,13 @@ test.each([
   const { clock, near, nearSocket, farSocket } = pair(new Prng(seed));
   farSocket.isSilent = true;
   post(near, hasEntries ? frameKind.message : frameKind.request, 1, new Uint8Array(600));
-  if (hasEntries) near.trackDelivery();
+  if (hasEntries) near.health.entriesQueued();
   near.ping();
   clock.run(50);
   nearSocket.isSilent = true;
-  near.markSilent();
+  markSilent(near, clock);
   farSocket.isSilent = false;
   farSocket.deliverAgain();
   clock.run(20);
-  expect(near.isSilent).toBe(!hasEntries);
+  expect(near.health.isSilent).toBe(!hasEntries);
 });

@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A client keeps a silent connection, and does not dial a new one.",
   edits: [
     {
-      file: "src/rpc/client-end.ts",
-      from: "    if (misses >= (isPatient ? patientChecks : silentChecks)) {",
-      to: "    if (misses >= 1_000_000) {",
+      file: "src/rpc/link-health.ts",
+      from: "(isPatient ? patientChecks : silentChecks)",
+      to: "1_000_000",
     },
   ],
   runsMax: 200,

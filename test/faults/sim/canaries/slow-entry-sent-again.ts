@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A connection is replaced at each pause of a slow link, so a large entry never arrives.",
   edits: [
     {
-      file: "src/rpc/client-end.ts",
-      from: "    this.#hasLostTransfer = old.isTransferring;",
-      to: "",
+      file: "src/rpc/link-health.ts",
+      from: "history.hasLostTransfer = this.#isTransferring;",
+      to: "history.hasLostTransfer = false;",
     },
   ],
   story: "throttledLeader",
