@@ -341,8 +341,7 @@ export class Replica extends MemberContext {
     const hasApprovals = voters(this.raft.configuration).length >= 3;
     if (config.rejoin !== undefined && hasApprovals) {
       this.driver.retire();
-      // A campaign could begin before the next tick.
-      this.raft.abstain(true);
+      this.leadership.retired();
       env.clock.soon(() => retired(error));
     } else if (env.clock.monotonicMs() - this.#toldCorruptionAtMs >= corruptionEveryMs) {
       this.#toldCorruptionAtMs = env.clock.monotonicMs();

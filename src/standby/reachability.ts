@@ -1,8 +1,6 @@
 import type { SourceProbe } from "../api/calls/standby.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { singleFlight } from "../env/tasks/single-flight.ts";
-import { pollUntil } from "../env/tasks/waits.ts";
-import { evidenceMs } from "../replica/leadership/leadership-job.ts";
 import type { StandbyHost } from "./host.ts";
 import { askMembers, type MemberAnswer } from "./members.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
@@ -49,13 +47,8 @@ export class Reachability {
   }
 
   /** Offers the probe's member as a successor, and resolves with true if this member has stopped leading. */
-  async transferTo({ nodeId }: MemberProbe): Promise<boolean> {
-    const { replica, env, scope } = this.#host;
-    const { leadership, raft } = replica;
-    if (!scope.isClosed) leadership.missedSource(nodeId);
-    const isOver = (): boolean => !raft.isLeader || (leadership.isBackingOff && !raft.isTransferring);
-    await pollUntil(env.clock, () => isOver() || scope.isClosed, 5, 2 * evidenceMs);
-    return !replica.raft.isLeader;
+  transferTo({ nodeId }: MemberProbe): Promise<boolean> {
+    return this.#host.replica.leadership.missedSource(nodeId, this.#host.scope);
   }
 
   /**

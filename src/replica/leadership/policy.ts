@@ -21,8 +21,8 @@ export interface Voter {
   /** The faults in its report, if that is fresh. A newer release may name others than `Fault`. */
   readonly faults: readonly string[];
   readonly hasMoreSpace: boolean;
-  /** Whether this member has a connection to it on which no request has stalled. */
-  readonly isDialled: boolean;
+  /** Whether the verdict on this member's connection for requests to it is `open` or `slow`. */
+  readonly acceptsRequests: boolean;
   /** Whether it has just reached the other cluster of a standby or of a primary. */
   readonly reachesSource: boolean;
 }
@@ -70,7 +70,7 @@ const rules = {
   // The wrong MTU that stops the voters' requests stops their reports too, so the connection is the evidence.
   "forwarding-blocked": {
     reason: "no voter can connect to it; check the firewall and the MTU",
-    isFreeOf: ({ report, isDialled }) => report !== "stale" && isDialled,
+    isFreeOf: ({ report, acceptsRequests }) => report !== "stale" && acceptsRequests,
     needsQuorum: true,
   },
 } satisfies Record<string, Rule>;
@@ -86,6 +86,7 @@ export function ruleOf(fault: Fault): Rule {
 
 export interface PolicyInput {
   readonly configuration: Configuration;
+  readonly id: NodeId;
   readonly isLeader: boolean;
   /** In the order of `allFaults`. */
   readonly faults: readonly Fault[];
@@ -115,13 +116,23 @@ export function decide(input: PolicyInput): Decision {
     // The back-off protects the requests that an attempt interrupts, and a leader that takes turns serves none.
     if (voters.length === 0 || (isBackingOff && stepsDown !== "after its turn")) continue;
     const fit = voters.filter((each) => each.isHeard && isFreeOf(each) && !each.faults.includes("disk-full"));
-    if (needsQuorum && !isQuorum(configuration, (id) => fit.some((each) => each.id === id))) continue;
+    if (needsQuorum && !isDispensable(configuration, input.id, (id) => fit.some((each) => each.id === id)))
+      continue;
     if (stepsDown === "at once" || (stepsDown !== undefined && isTurnOver))
       return { action: "step down", fault };
     const to = successorAmong(fit, input.failedTarget);
     if (to !== undefined) return { action: "transfer", fault, to };
   }
   return { action: "stay" };
+}
+
+/** The rule of the quorum: the cluster can do without the member `own` only if the other fit voters form a quorum. */
+export function isDispensable(
+  configuration: Configuration,
+  own: NodeId,
+  isFit: (id: NodeId) => boolean,
+): boolean {
+  return isQuorum(configuration, (id) => id !== own && isFit(id));
 }
 
 /** Whether a member with this fault should not campaign. */

@@ -1,10 +1,11 @@
 import type { DiskStatus } from "../../api/status.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { roundedSize } from "../../lib/text.ts";
-import { isQuorum, isVoter } from "../../raft/quorum.ts";
+import { isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { method } from "../../rpc/method.ts";
 import type { Work } from "../../wire/work.ts";
+import { isDispensable } from "../leadership/policy.ts";
 import type { UsedParts } from "../member-parts.ts";
 import { idleMeasureMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
@@ -141,9 +142,9 @@ export class ClusterSpace {
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
     // Just after a start, a member that has not reported yet may well have space. Clients try again meanwhile.
     const awaitsReports = clock.monotonicMs() - (space.shortSinceMs ?? -Infinity) < idleMeasureMs;
-    return isQuorum(raft.configuration, (id) => {
+    return isDispensable(raft.configuration, identity.nodeId, (id) => {
       const { applied, atMs = 0 } = reports.all.get(id)?.report ?? {};
-      if (id === identity.nodeId || atMs < sinceMs || !peers.isMet(id)) return false;
+      if (atMs < sinceMs || !peers.isMet(id)) return false;
       return applied === undefined ? awaitsReports : this.hasMoreSpace(id);
     });
   }

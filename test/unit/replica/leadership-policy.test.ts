@@ -34,7 +34,7 @@ const evidenceOf = {
   "disk-full": "hasMoreSpace",
   "command-too-large": "hasMoreSpace",
   "source-unreachable": "reachesSource",
-  "forwarding-blocked": "isDialled",
+  "forwarding-blocked": "acceptsRequests",
 };
 
 function isFit(voter, fault) {
@@ -123,7 +123,7 @@ function situationIn(cluster, leader, areReportsLost) {
       : // A member finds that a command does not fit only while it leads.
         { report: "fresh", faults: faults.filter((fault) => fault !== "command-too-large") }),
     hasMoreSpace: !faults.includes("disk-full") && !faults.includes("command-too-large"),
-    isDialled: !faults.includes("forwarding-blocked"),
+    acceptsRequests: !faults.includes("forwarding-blocked"),
     reachesSource: !faults.includes("source-unreachable"),
   }));
   const configuration = configurationOf(cluster.length);

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/leadership/policy.ts",
-      from: 'report !== "stale" && isDialled,\n    needsQuorum: true,',
-      to: 'report !== "stale" && isDialled,',
+      from: 'report !== "stale" && acceptsRequests,\n    needsQuorum: true,',
+      to: 'report !== "stale" && acceptsRequests,',
     },
   ],
   story: "holeAtOnlyFollower",

@@ -67,7 +67,11 @@ export const canaries = {
     ...inStory(9, /^no right outlives its revocation/, 9),
   },
   "a leader that cannot reach etcd keeps leading": {
-    ...edit("standby/reachability", "leadership.missedSource(nodeId)", "void 0"),
+    ...edit(
+      "standby/reachability",
+      "this.#host.replica.leadership.missedSource(nodeId, this.#host.scope)",
+      "Promise.resolve(false)",
+    ),
     ...inStory(21, /^one member's network does not stop the standby/),
   },
   "the leadership circles while no member reaches etcd": {
