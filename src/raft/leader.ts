@@ -3,6 +3,7 @@ import { Progress } from "./progress.ts";
 import { isQuorum, isVoter, members, quorumIndex } from "./quorum.ts";
 import type { RaftLog } from "./raft-log.ts";
 import { ReadRounds } from "./read-rounds.ts";
+import { type Candidate, chooseSuccessor, type Fitness } from "./successor.ts";
 import type {
   AppendEntriesReply,
   Configuration,
@@ -37,6 +38,8 @@ export interface LeaderOptions {
   readonly stuckTicks: number;
   /** Whether the leader commits only entries that are on its own disk, too. */
   readonly awaitsOwnWrite: () => boolean;
+  /** See `RaftOptions.fitnessOf`. */
+  readonly fitnessOf?: (id: NodeId) => Fitness;
   readonly send: (message: RaftMessage) => void;
 }
 
@@ -65,7 +68,6 @@ export class Leader {
   readonly #firstIndex: Index;
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
-  /** The target of the last transfer that has timed out. It may be dead, or unable to lead. */
   #failedTarget: NodeId | undefined;
   #heartbeatElapsed = 0;
 
@@ -106,6 +108,11 @@ export class Leader {
     return this.#transfer !== undefined;
   }
 
+  /** The target of the last transfer that has timed out. */
+  get failedTarget(): NodeId | undefined {
+    return this.#failedTarget;
+  }
+
   /** Adds new members of the configuration as followers, and removes the followers that are no longer members. */
   reconfigure(): void {
     const { configuration, id: own, log } = this.#options;
@@ -118,14 +125,15 @@ export class Leader {
   }
 
   /**
-   * Starts a leadership transfer to the voter `to`, by default to the voter that has acknowledged the most entries. Returns
-   * false if there is no such voter, or if it has not replied recently.
+   * Starts a leadership transfer to the voter `to`, by default to the choice of `chooseSuccessor`. Returns false if there
+   * is no such voter, or if it has not replied recently.
    *
    * The target gets TimeoutNow once it has the whole log. The transfer times out (see `tick`); another call for the
    * same target does not restart this timeout.
    */
-  transferTo(to: NodeId | undefined): boolean {
-    const chosen = to ?? this.#mostAdvanced(this.#failedTarget) ?? this.#failedTarget;
+  transferTo(to: NodeId | undefined, mustBeFit = false): boolean {
+    const needs = { mustBeFit, index: this.#options.log.commit, failedTarget: this.#failedTarget };
+    const chosen = to ?? chooseSuccessor(this.#candidates(), needs);
     if (chosen === undefined || !this.#mayLead(chosen) || !this.#progress.get(chosen)!.isHeard) return false;
     if (this.#transfer?.to !== chosen) this.#transfer = { to: chosen, ticks: 0, isAsked: false };
     return true;
@@ -133,11 +141,11 @@ export class Leader {
 
   /**
    * Asks another voter to campaign at once, so that the cluster does not wait for an election timeout. A leader that is no
-   * longer a voter calls this before it steps down. Picks the responsive voter that has acknowledged the most entries,
-   * without waiting for it to catch up.
+   * longer a voter calls this before it steps down. It does not wait for that voter to catch up.
    */
   resign(): void {
-    const to = this.#mostAdvanced();
+    const needs = { mustBeFit: false, index: this.#options.log.lastIndex, failedTarget: undefined };
+    const to = chooseSuccessor(this.#candidates(), needs);
     if (to !== undefined) this.#sendTimeoutNow(to);
   }
 
@@ -357,16 +365,10 @@ export class Leader {
     return this.#progress.has(id) && isVoter(this.#options.configuration(), id);
   }
 
-  /** Picks a successor for this leader: of the voters that replied recently, the one that acknowledged the most entries. */
-  #mostAdvanced(except?: NodeId): NodeId | undefined {
-    let best: NodeId | undefined;
-    let bestMatch = -1;
-    for (const [id, { match, isHeard }] of this.#progress) {
-      if (id === except || !this.#mayLead(id) || !isHeard || match <= bestMatch) continue;
-      best = id;
-      bestMatch = match;
-    }
-    return best;
+  #candidates(): Candidate[] {
+    return [...this.#progress]
+      .filter(([id, { isHeard }]) => this.#mayLead(id) && isHeard)
+      .map(([id, { match }]) => ({ id, match, fitness: this.#options.fitnessOf?.(id) ?? "fit" }));
   }
 
   #beginReadRound(): void {

@@ -1,5 +1,6 @@
 import type { Bytes } from "../lib/bytes.ts";
 import type { EarlyElectionOptions } from "./early-election.ts";
+import type { Fitness } from "./successor.ts";
 import type {
   Configuration,
   EntryId,
@@ -42,6 +43,8 @@ export interface RaftOptions {
    * applied, hold more than this many bytes of data.
    */
   readonly uncommittedBytesMax: number;
+  /** What the host knows of another voter, for the choice of a successor. Without this, each voter is fit. */
+  readonly fitnessOf?: (id: NodeId) => Fitness;
   /** Receives a line of text for the debug log whenever this node's role changes, or it decides to hand over. */
   readonly trace?: (line: string, newRole: RaftRole, newTerm: Term) => void;
 }

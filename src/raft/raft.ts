@@ -221,7 +221,7 @@ export class Raft {
   }
 
   /**
-   * Starts to transfer the leadership to the voter `to`, by default to the voter that has acknowledged the most entries
+   * Starts to transfer the leadership to the voter `to`, by default to the choice of `chooseSuccessor`
    * (thesis 3.10). Proposals are refused as busy until the transfer ends. Returns false if no such voter has replied lately.
    */
   transferLeadership(to?: NodeId): boolean {
@@ -335,7 +335,7 @@ export class Raft {
     const wasBehind = this.#log.commit > this.#log.durable;
     this.#log.wrote(this.#write.end(id).entries);
     const why = this.#stalls.reasonToHandOver(this.#leadership, wasBehind);
-    if (why !== undefined && !this.isTransferring && this.transferLeadership())
+    if (why !== undefined && !this.isTransferring && this.#leadership?.transferTo(undefined, true))
       this.#options.trace?.(`${this.#options.id} hands over the leadership (${why})`, this.#role, this.#term);
     for (const message of this.#outbox.release(id)) {
       if (message.term !== this.#term) continue;
@@ -409,6 +409,16 @@ export class Raft {
 
   get isTransferring(): boolean {
     return this.#leadership?.isTransferring === true;
+  }
+
+  /** The target of this leader's last transfer that has timed out. */
+  get failedTarget(): NodeId | undefined {
+    return this.#leadership?.failedTarget;
+  }
+
+  /** Whether this leader's disk or store may soon make it hand over. The host should then keep `fitnessOf` up to date. */
+  get mayHandOverSoon(): boolean {
+    return this.isLeader && this.#stalls.isSlowOrStalled;
   }
 
   /** Whether this node has something to write, commit or apply, or a read to confirm. */

@@ -86,6 +86,11 @@ export class Stalls {
     return this.isSpaceLow && (this.isDiskFull || !this.#write.hangsFor(this.#options.heartbeatTicks));
   }
 
+  /** Whether the disk has begun to be slow, or the store has stalled for an election timeout. */
+  get isSlowOrStalled(): boolean {
+    return this.#slowTicks !== undefined || this.#storeTicks >= this.#options.electionTicksMin;
+  }
+
   /** Whether this node may campaign. False if it abstains, or if its log or store has stalled for an election timeout. */
   get mayLead(): boolean {
     const { electionTicksMin } = this.#options;

@@ -4,6 +4,7 @@ import { isVoter } from "../raft/quorum.ts";
 import { Raft } from "../raft/raft.ts";
 import { tagLevel } from "../wire/feature-level.ts";
 import { decodeLogMembers } from "./datadir/data-directory.ts";
+import type { LeadershipJob } from "./leadership/leadership-job.ts";
 import type { StorageParts, UsedParts } from "./member-parts.ts";
 import { storedMembers } from "./members/known-members.ts";
 import { windowBytesMax } from "./replica-limits.ts";
@@ -15,7 +16,9 @@ const appendBytesMax = 256 * 1024;
 export function makeRaft(
   replica: StorageParts,
   prng: Prng,
-  late: () => UsedParts<"raft" | "driver" | "members">,
+  late: () => UsedParts<"raft" | "driver" | "members"> & {
+    readonly leadership: Pick<LeadershipJob, "fitnessOf">;
+  },
 ): Raft {
   const { config, identity, persister: log, machine, store } = replica;
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs, diskStallMs } = config.timings;
@@ -47,6 +50,7 @@ export function makeRaft(
     configuration: storedMembers(machine, config.dataDir),
     decodeConfiguration: (data) => decodeLogMembers(data, config.dataDir),
     applied: store.applied.index,
+    fitnessOf: (id) => late().leadership.fitnessOf(id),
     trace: (line, role, term) => {
       const { raft, driver, members } = late();
       if (role === "candidate") driver.meter.elections++;

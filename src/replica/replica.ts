@@ -325,6 +325,7 @@ export class Replica extends MemberContext {
    * another node leads, or when the time is up. Resolves at once if no transfer is possible.
    */
   async handOver(): Promise<void> {
+    if (this.raft.isLeader) await this.leadership.awaitReports();
     const msMax = Math.max(transferMsMax, transferWrites * this.writeMs);
     const hasSuccessor = (): boolean => !this.raft.isLeader && this.raft.leader !== undefined;
     if (this.driver.transferLeadership()) await pollUntil(this.clock, hasSuccessor, 1, msMax);

@@ -3,6 +3,7 @@ import type { Scope } from "../../env/tasks/scope.ts";
 import { pollUntil } from "../../env/tasks/waits.ts";
 import { assert } from "../../lib/assert.ts";
 import { isVoter } from "../../raft/quorum.ts";
+import type { Fitness } from "../../raft/successor.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { BackgroundJob } from "../background-jobs.ts";
 import type { UsedParts } from "../member-parts.ts";
@@ -15,6 +16,7 @@ import {
   type Decision,
   decide,
   type Fault,
+  fitnessWith,
   isDisabling,
   isDispensable,
   ruleOf,
@@ -40,8 +42,10 @@ interface Neighbours
   readonly forwarding: Pick<ForwardingCheck, "isUndialled" | "reaches">;
 }
 
-/** A leader with a fault asks the voters for their status this often. */
+/** A leader that may hand over asks the voters for their status this often. */
 const refreshEveryMs = 500;
+/** A leader that shuts down waits at most this many ms for those reports. It serves meanwhile. */
+const reportsMsMax = 250;
 /** A report, or a voter's probe of the source, is evidence for this many ms. */
 const evidenceMs = 2_000;
 /** A member that has missed the source keeps that fault for this many ms, unless it reaches the source earlier. */
@@ -55,8 +59,8 @@ export class LeadershipJob implements BackgroundJob {
   #timing: Timing;
   /** When this member last missed the source that `voter` reached. */
   #missed: { readonly voter: NodeId; readonly atMs: number } | undefined;
-  /** The last transfer in this member's present time as the leader. */
-  #transfer: Extract<Decision, { action: "transfer" }> | undefined;
+  /** The last attempt that was logged, with its term. */
+  #logged = "";
 
   constructor(parts: Neighbours) {
     this.#parts = parts;
@@ -106,18 +110,34 @@ export class LeadershipJob implements BackgroundJob {
     this.#missed = undefined;
   }
 
+  /** What a voter's report says, if that is fresh. */
+  fitnessOf(id: NodeId): Fitness {
+    const { clock, reports } = this.#parts;
+    const { faults = [], atMs = 0 } = reports.all.get(id)?.report ?? {};
+    return faults.length > 0 && clock.monotonicMs() - atMs < evidenceMs ? fitnessWith(faults) : "fit";
+  }
+
+  /** Resolves when `fitnessOf` is up to date. A healthy leader has no fresh reports, because it asks almost never. */
+  async awaitReports(): Promise<void> {
+    const { clock, reports } = this.#parts;
+    const asked = new Set(this.#candidates);
+    for (const id of asked) void reports.ask(id, true).then(() => asked.delete(id));
+    await pollUntil(clock, () => asked.size === 0, 1, reportsMsMax);
+  }
+
   /** Called when this member retires, because a campaign could begin before the next tick. */
   retired(): void {
     this.#parts.raft.abstain(true);
   }
 
   tick(): void {
-    const { raft, config, identity } = this.#parts;
+    const { clock, config, identity, raft, reports } = this.#parts;
     const { faults } = this;
     const { leader, isLeader } = raft;
-    if (leader !== this.#timing.leader) this.#transfer = undefined;
     const tick = { passedMs: this.#stopwatch.lap(), leader, isLeader, faults };
     this.#timing = afterTick(this.#timing, tick, this.#limits);
+    if (raft.mayHandOverSoon)
+      for (const id of this.#candidates) reports.refresh(id, refreshEveryMs, clock.monotonicMs());
     if (faults.length === 0) return raft.abstain(false);
     const decision = decide({
       configuration: raft.configuration,
@@ -125,13 +145,19 @@ export class LeadershipJob implements BackgroundJob {
       isLeader,
       faults,
       voters: this.#voters(faults),
-      failedTarget: this.#transfer?.to,
+      failedTarget: raft.failedTarget,
       ...deadlinesOf(this.#timing, raft.writeTicks * config.timings.tickMs, this.#limits),
     });
     // A leader may lose its role before the next tick.
     raft.abstain(decision.action === "abstain" || (isLeader && faults.some(isDisabling)));
     if (decision.action === "step down" || (decision.action === "transfer" && !raft.isTransferring))
       this.#giveUp(decision);
+  }
+
+  /** The voters that could succeed this leader. */
+  get #candidates(): NodeId[] {
+    const { progress, configuration } = this.#parts.raft;
+    return [...progress].flatMap(([id, { isHeard }]) => (isHeard && isVoter(configuration, id) ? id : []));
   }
 
   #voters(faults: readonly Fault[]): Voter[] {
@@ -169,7 +195,9 @@ export class LeadershipJob implements BackgroundJob {
     assert(raft.isLeader, "only a leader gives up the leadership");
     const { reason, stepsDown } = ruleOf(decision.fault);
     const to = decision.action === "transfer" ? decision.to : undefined;
-    const isRepeated = to !== undefined && to === this.#transfer?.to && stepsDown !== undefined;
+    const attempt = `${raft.term} ${to}`;
+    const isRepeated = attempt === this.#logged && stepsDown !== undefined;
+    this.#logged = attempt;
     const successor = to === undefined ? "" : ` in favour of ${members.addressOf(to)}`;
     if (!isRepeated) log("warn", `This node gives up the leadership${successor}, because ${reason}`);
     this.#timing = afterAttempt(this.#timing, decision.fault, this.#limits);
@@ -177,7 +205,6 @@ export class LeadershipJob implements BackgroundJob {
       raft.stepDown(decision.fault);
       return driver.schedule();
     }
-    this.#transfer = decision;
     const hasBegun = driver.transferLeadership(to);
     assert(hasBegun, "a successor is a voter that answers");
   }

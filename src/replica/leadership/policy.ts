@@ -8,6 +8,7 @@
  * The faults that only the Raft core can see, such as a lost quorum or a hanging disk, are handled there.
  */
 import { isQuorum } from "../../raft/quorum.ts";
+import { chooseSuccessor, type Fitness } from "../../raft/successor.ts";
 import type { Configuration, Index, NodeId } from "../../raft/types.ts";
 
 /** What a leader knows of another voter. */
@@ -92,7 +93,7 @@ export interface PolicyInput {
   readonly faults: readonly Fault[];
   /** The other voters. Only a leader knows them. */
   readonly voters: readonly Voter[];
-  /** The target of this leader's last transfer, which has failed. */
+  /** The target of this leader's last transfer that has timed out. */
   readonly failedTarget: NodeId | undefined;
   /** Whether this member has given up the leadership, or tried to, too recently for another attempt. */
   readonly isBackingOff: boolean;
@@ -120,7 +121,8 @@ export function decide(input: PolicyInput): Decision {
       continue;
     if (stepsDown === "at once" || (stepsDown !== undefined && isTurnOver))
       return { action: "step down", fault };
-    const to = successorAmong(fit, input.failedTarget);
+    const candidates = fit.map(({ id, match, faults }) => ({ id, match, fitness: fitnessWith(faults) }));
+    const to = chooseSuccessor(candidates, { mustBeFit: true, index: 0, failedTarget: input.failedTarget });
     if (to !== undefined) return { action: "transfer", fault, to };
   }
   return { action: "stay" };
@@ -140,7 +142,8 @@ export function isDisabling(fault: Fault): boolean {
   return ruleOf(fault).stepsDown !== undefined;
 }
 
-function successorAmong(fit: readonly Voter[], failedTarget: NodeId | undefined): NodeId | undefined {
-  const rankOf = ({ id, match }: Voter): number => (id === failedTarget ? -1 : match);
-  return fit.filter(({ faults }) => faults.length === 0).sort((a, b) => rankOf(b) - rankOf(a))[0]?.id;
+/** `reported` may name faults of a newer release. */
+export function fitnessWith(reported: readonly string[]): Fitness {
+  if (reported.length === 0) return "fit";
+  return allFaults.some((fault) => isDisabling(fault) && reported.includes(fault)) ? "abstains" : "impaired";
 }

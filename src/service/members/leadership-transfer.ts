@@ -38,7 +38,7 @@ function whyNoTransfer(members: Members, to: string): string {
   if (to === noId)
     return members.list.filter(({ role }) => role !== "learner").length === 1
       ? 'Cannot transfer the leadership: this server is the only voter; to add one, see "kvraft help member add"'
-      : "Cannot transfer the leadership: no other voter can be reached";
+      : "Cannot transfer the leadership: no other voter can be reached and is able to lead";
   const member = members.list.find(({ nodeId }) => nodeId === to);
   const cannot = `Cannot transfer the leadership to ${member === undefined ? to : `${titleOf(member)} (${to})`}`;
   if (member === undefined)

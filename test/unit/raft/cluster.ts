@@ -57,6 +57,7 @@ export type Tuning = Partial<
     | "appendBytesMax"
     | "windowBytesMax"
     | "uncommittedBytesMax"
+    | "fitnessOf"
   >
 >;
 

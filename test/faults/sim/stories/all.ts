@@ -7,6 +7,7 @@ import * as networks from "./networks.ts";
 import * as purges from "./purges.ts";
 import * as rejoins from "./rejoins.ts";
 import * as snapshots from "./snapshots.ts";
+import * as successors from "./successors.ts";
 
 export const stories = {
   ...clients,
@@ -18,4 +19,5 @@ export const stories = {
   ...purges,
   ...rejoins,
   ...snapshots,
+  ...successors,
 };
