@@ -30,15 +30,18 @@ test: dist/notices ## The quick tests: check, the tests in virtual time, a few s
 	@$(MAKE) $(AGAIN) -j2 check dist/kvraft
 	@$(RUN) quick
 build: dist/kvraft library client dist/program/main.js ## Build the one binary, dist/kvraft, and the contents of both npm packages. AOT=0: as bytecode
-check: $(STAMP) ## Types, lint, format, unused exports, and whether the edits of canaries and mutations still match the source
+check: $(STAMP) ## Types, lint, format, unused exports, the client's declarations, and whether the edits of canaries and mutations still match the source
 	$(BUN) check
 	$(BUN) check -p web
 	$(BIOME) check --error-on-warnings
 	$(BUN) node_modules/knip/bin/knip-bun.js
 	$(BUN) test/faults/check-edits.ts
+	$(BUN) ops/package/declarations.ts --check
 format: $(STAMP) ## Rewrite the sources in the house format
 	$(BIOME) check --write
-references: build ## Write the pages of docs/reference from the code
+references: $(STAMP) ## Write the client's declarations and the pages of docs/reference from the code
+	$(BUN) ops/package/declarations.ts
+	@$(MAKE) $(AGAIN) build
 	UPDATE=1 $(RUN) test/e2e/manual/references.test.ts
 clean: ## Remove what was built and installed
 	rm -rf dist node_modules THIRD-PARTY-NOTICES
@@ -148,9 +151,9 @@ dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json $(patsubs
 	@touch $@
 dist/program/main.js: $(STAMP) $(SOURCES) ops/package/build.sh dist/.commit
 	ops/package/build.sh program
-dist/kvraft-client-$(VERSION).tgz: dist/.library ops/package/client.ts ops/package/client-readme.md
+dist/kvraft-client-$(VERSION).tgz: dist/.library ops/package/client.ts ops/package/client-readme.md $(wildcard ops/package/declarations/*)
 	@rm -rf dist/client
-	$(BUN) ops/package/client.ts dist/library dist/client
+	$(BUN) ops/package/client.ts dist/client
 	@cd dist/client && ../../$(BUN) pm pack --quiet --destination .. >/dev/null
 
 -include test/jobs.mk

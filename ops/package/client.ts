@@ -1,7 +1,7 @@
 /**
  * Writes the files of the package `kvraft-client`: the client as ES modules and as CommonJS, with no dependency.
  *
- *     bun client.ts LIBRARY DIRECTORY
+ *     bun client.ts DIRECTORY
  */
 import { cpSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -9,9 +9,8 @@ import type { BunPlugin } from "bun";
 import { engines, license, peerDependencies, peerDependenciesMeta, version } from "../../package.json";
 import { clientEntries, commonJsBundle, commonJsEntry } from "./bundles.ts";
 import { noticesOf } from "./notices.ts";
-import { reachedFrom } from "./reached.ts";
 
-const [library, target] = process.argv.slice(2) as [string, string];
+const target = process.argv[2]!;
 const write = (name: string, content: string | Blob) => Bun.write(join(target, name), content);
 const entries = Object.values(clientEntries);
 const entrypoints = entries.map((entry) => resolve(`src/${entry}.ts`));
@@ -29,13 +28,13 @@ await Bun.build({ ...options, ...split, entrypoints, target: "node", root: "src"
 await write("lib/bundle.js", await commonJsBundle(options));
 
 // Both formats share the declarations, so their types are the same.
-for (const file of reachedFrom(library, entries.map((entry) => `${entry}.d.ts`))) cpSync(join(library, file), join(target, "types", file));
+cpSync("ops/package/declarations", join(target, "types"), { recursive: true });
 
 const exports: Record<string, unknown> = {};
 for (const [name, entry] of Object.entries(clientEntries)) {
   // Resolvers that ignore `exports` find these files by their names.
   await write(`${name}.js`, commonJsEntry("./lib/bundle.js", entry));
-  for (const ending of ["d.ts", "d.mts"]) await write(`${name}.${ending}`, `export * from "./types/${entry}.js";\n`);
+  for (const ending of ["d.ts", "d.mts"]) await write(`${name}.${ending}`, `export * from "./types/${name}.js";\n`);
   const module = `./lib/${entry}.mjs`;
   exports[name === "index" ? "." : `./${name}`] = {
     import: { types: `./${name}.d.mts`, default: module },

@@ -63,6 +63,7 @@ export class KeyClient {
   readonly #compound: CompoundWrites;
   readonly #readThenWrite: ReadThenWrite;
 
+  /** @internal */
   constructor(core: ClientCore) {
     const { scope, send, newName, timeoutMs } = core;
     this.#core = core;

@@ -73,6 +73,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   readonly #prefix: Bytes;
   readonly #context: CallContext;
 
+  /** @internal */
   constructor(client: WholeClient, prefix: GivenBytes, context: CallContext) {
     this.#context = context;
     this.#client = client;

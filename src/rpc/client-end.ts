@@ -83,7 +83,11 @@ export type DialFailure = Extract<DialOutcome<unknown>, { ok: false }>;
  */
 export class ClientEnd {
   readonly address: Address;
-  /** Called when the connection has become silent: several checks in a row have found no sign of life from the peer. */
+  /**
+   * Called when the connection has become silent: several checks in a row have found no sign of life from the peer.
+   *
+   * @internal
+   */
   onSilent: () => void = () => {};
   /**
    * Called when calls wait, and a check has found no sign of life since the check before it.
@@ -97,7 +101,7 @@ export class ClientEnd {
    * @internal
    */
   onChange: (reason: string | undefined) => void = () => {};
-  /** Delays requests until the connection has logged in. Undefined if the client does not log in. */
+  /** @internal Delays requests until the connection has logged in. Undefined if the client does not log in. */
   gate: CallGate | undefined = undefined;
   #cluster: ExpectedCluster | undefined = undefined;
   readonly #name: string;
@@ -134,7 +138,11 @@ export class ClientEnd {
   readonly #backoff = new Backoff(backOffMinMs, backOffMaxMs);
   #connectedAt = 0;
   #servers = "";
-  /** When the server last sent the addresses of the cluster's members (`servers`), in ms on the monotonic clock. */
+  /**
+   * When the server last sent the addresses of the cluster's members (`servers`), in ms on the monotonic clock.
+   *
+   * @internal
+   */
   serversAtMs = 0;
   #clusterId = noId;
   #redialledAtOnceAt = Number.NEGATIVE_INFINITY;
@@ -146,6 +154,7 @@ export class ClientEnd {
   #isFlushScheduled = false;
   #closed: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined = undefined;
 
+  /** @internal */
   constructor(env: ClientEndEnv, address: Address, hello: Hello, options: ClientEndOptions = {}) {
     this.address = address;
     this.#name = formatAddress(address);
@@ -169,22 +178,26 @@ export class ClientEnd {
     if (options.keepConnected !== undefined) this.#dial(this.#connectTimeoutMs);
   }
 
-  /** The id of the cluster whose servers may be used; `noId` when the servers of any cluster may be used. */
+  /** @internal The id of the cluster whose servers may be used; `noId` when the servers of any cluster may be used. */
   get wantedClusterId(): string {
     return this.#hello.clusterId;
   }
 
-  /** Whether this `ClientEnd` is closed or already belongs to a `KVClient`. */
+  /** @internal Whether this `ClientEnd` is closed or already belongs to a `KVClient`. */
   get isUsed(): boolean {
     return this.#cluster !== undefined || this.#closed !== undefined;
   }
 
-  /** Returns a new, unconnected `ClientEnd` with the same address and options. */
+  /** @internal Returns a new, unconnected `ClientEnd` with the same address and options. */
   twin(): ClientEnd {
     return new ClientEnd(this.#givenEnv, this.address, this.#hello, this.#options);
   }
 
-  /** Allows only servers of `cluster` from now on. Disconnects if the current server belongs to a different cluster. */
+  /**
+   * Allows only servers of `cluster` from now on. Disconnects if the current server belongs to a different cluster.
+   *
+   * @internal
+   */
   expectCluster(cluster: ExpectedCluster): void {
     this.#cluster = cluster;
     if (this.#connection !== undefined && this.#reply !== undefined && !cluster.admits(this.#reply.clusterId))
@@ -194,6 +207,8 @@ export class ClientEnd {
   /**
    * True if this `ClientEnd` has never connected, and its last attempt failed because nothing listens on the port, or
    * because the check of TLS or of the cluster key failed.
+   *
+   * @internal
    */
   get isPortClosed(): boolean {
     return (
@@ -201,17 +216,21 @@ export class ClientEnd {
     );
   }
 
-  /** Whether this `ClientEnd` has never connected, and TLS or the cluster key was refused. Waiting does not fix that. */
+  /**
+   * Whether this `ClientEnd` has never connected, and TLS or the cluster key was refused. Waiting does not fix that.
+   *
+   * @internal
+   */
   get hasWrongCredentials(): boolean {
     return this.credentialsProblem !== undefined && this.#reply === undefined;
   }
 
-  /** The text of the last failure to connect, if that was in the check of TLS or of the cluster key. */
+  /** @internal The text of the last failure to connect, if that was in the check of TLS or of the cluster key. */
   get credentialsProblem(): string | undefined {
     return this.#lastFailure?.kind === "credentials" ? this.#lastFailure.text : undefined;
   }
 
-  /** Whether the last attempt to connect reached a server of another cluster than the expected one. */
+  /** @internal Whether the last attempt to connect reached a server of another cluster than the expected one. */
   get isForeign(): boolean {
     const { clusterId } = this.#lastFailure?.reply ?? {};
     return (
@@ -219,11 +238,12 @@ export class ClientEnd {
     );
   }
 
+  /** @internal */
   get credentials(): DialCredentials | undefined {
     return this.#env.net.credentials;
   }
 
-  /** Sets the TLS settings and cluster keys for connecting. If they have changed, drops the current connection. */
+  /** @internal Sets the TLS settings and cluster keys for connecting. If they have changed, drops the current connection. */
   useCredentials(credentials: DialCredentials): void {
     if (credentials === this.credentials) return;
     this.#env = { clock: this.#env.clock, net: withCredentials(this.#env.net, credentials) };
@@ -231,6 +251,7 @@ export class ClientEnd {
     this.#retire("it has other credentials");
   }
 
+  /** @internal */
   get isClosed(): boolean {
     return this.#closed !== undefined;
   }
@@ -239,7 +260,7 @@ export class ClientEnd {
     return this.#connection?.isOpen === true;
   }
 
-  /** Whether a call would be sent at once: there is a connection, and its peer still seems to answer. */
+  /** @internal Whether a call would be sent at once: there is a connection, and its peer still seems to answer. */
   get isReady(): boolean {
     return this.#connection?.isOpen === true && !this.#connection.health.isSilent;
   }
@@ -254,7 +275,11 @@ export class ClientEnd {
     return this.#connection;
   }
 
-  /** The server's answer to the hello, the first message on the current connection. Undefined without a connection. */
+  /**
+   * The server's answer to the hello, the first message on the current connection. Undefined without a connection.
+   *
+   * @internal
+   */
   get helloReply(): HelloReply | undefined {
     return this.#connection === undefined ? undefined : this.#reply;
   }
@@ -262,6 +287,8 @@ export class ClientEnd {
   /**
    * The addresses of the cluster's members, separated by spaces. The server sends them in its answer to the hello, and
    * again when they change. Empty when it has never sent any.
+   *
+   * @internal
    */
   get servers(): string {
     return this.#servers;
@@ -281,18 +308,24 @@ export class ClientEnd {
    * The estimated current time of the lease clock (the cluster's clock by which leases expire), in ms. It is the time that
    * the server sent in the handshake, plus the time that has passed since. Returns 0 if there is no connection, or if the
    * server sent no time.
+   *
+   * @internal
    */
   get serverTimeMs(): number {
     if (this.#connection === undefined || this.#reply === undefined || this.#reply.timeMs === 0) return 0;
     return this.#reply.timeMs + Math.floor(this.#env.clock.monotonicMs() - this.#connectedAt);
   }
 
-  /** The number of output bytes that have not been written to the socket yet. 0 without a connection. */
+  /** @internal The number of output bytes that have not been written to the socket yet. 0 without a connection. */
   get queuedBytes(): number {
     return this.#connection?.queuedBytes ?? 0;
   }
 
-  /** Sends a ping if the connection is ready, and otherwise does nothing. Calls `onSilent` if the ping gets no answer. */
+  /**
+   * Sends a ping if the connection is ready, and otherwise does nothing. Calls `onSilent` if the ping gets no answer.
+   *
+   * @internal
+   */
   check(): void {
     if (!this.isReady) return;
     this.#checkLater();
@@ -322,14 +355,18 @@ export class ClientEnd {
     return this.#history.stalledBytes > 0;
   }
 
-  /** Enables metrics on the current connection: byte counts go to `traffic`, and ping times to `roundTrips`. */
+  /** @internal Enables metrics on the current connection: byte counts go to `traffic`, and ping times to `roundTrips`. */
   measure(traffic: Traffic, roundTrips: Histogram | undefined): void {
     if (this.#connection === undefined) return;
     this.#connection.link.traffic = traffic;
     this.#connection.roundTrips = roundTrips;
   }
 
-  /** Dials the server, unless already connected or dialling. Reports the outcome to `onConnected` or `onDialFailed`. */
+  /**
+   * Dials the server, unless already connected or dialling. Reports the outcome to `onConnected` or `onDialFailed`.
+   *
+   * @internal
+   */
   connect(timeoutMs = this.#connectTimeoutMs): void {
     assert(this.#closed === undefined, "a closed end is not dialled");
     this.#dial(timeoutMs);
@@ -343,6 +380,8 @@ export class ClientEnd {
    * `transferDeadlineAt`, see `PendingCall`.
    *
    * Rejects only if `write` throws, or if the body exceeds `frameBodyBytesMax` bytes (KvraftError INVALID_ARGUMENT).
+   *
+   * @internal
    */
   call(
     method: number,
@@ -361,6 +400,8 @@ export class ClientEnd {
   /**
    * Like `call()`, but passes the result to the callback `call.resolve`. A failure may be reported synchronously, so the
    * callback must postpone any retry to a later iteration of the event loop, to avoid endless recursion.
+   *
+   * @internal
    */
   request(call: PendingCall): void {
     call.offset = -1;
@@ -374,7 +415,11 @@ export class ClientEnd {
     else this.#dial(this.#connectTimeoutMs);
   }
 
-  /** Sends the calls that were waiting for the login. If `refusal` is given, fails them with that result instead. */
+  /**
+   * Sends the calls that were waiting for the login. If `refusal` is given, fails them with that result instead.
+   *
+   * @internal
+   */
   release(refusal?: CallResult): void {
     if (refusal !== undefined) for (const call of this.#calls.takeWhere(false)) call.resolve(refusal);
     else if (this.isReady) this.#sendWaiting(this.#connection!);
@@ -384,6 +429,8 @@ export class ClientEnd {
   /**
    * Queues a one-way message for the next `flush`; `write` appends its body. Returns false, and queues nothing, if there is
    * no connection or the output buffer is full.
+   *
+   * @internal
    */
   send(method: number, write: (body: ByteWriter) => void): boolean {
     const body = this.beginMessage(method);
@@ -396,18 +443,25 @@ export class ClientEnd {
   /**
    * Starts a one-way message. Append its body to the returned writer, then call `endMessage`. Returns undefined if there is
    * no connection or the output buffer is full.
+   *
+   * @internal
    */
   beginMessage(method: number): ByteWriter | undefined {
     return this.#connection?.begin(frameKind.message, method, 0);
   }
 
+  /** @internal */
   endMessage(): void {
     if (this.#options.keepConnected !== undefined) this.#checkLater();
     assert(this.#connection !== undefined, "a message ends on the connection it began on");
     this.#connection.end();
   }
 
-  /** Sends the queued output now. Call this after writing messages that get no reply. Requests are sent automatically. */
+  /**
+   * Sends the queued output now. Call this after writing messages that get no reply. Requests are sent automatically.
+   *
+   * @internal
+   */
   flush(): void {
     this.#connection?.flush();
   }
@@ -423,7 +477,11 @@ export class ClientEnd {
         call.resolve(failure("lost", call.offset >= 0, `${this.#name} does not lead any more`));
   }
 
-  /** Drops the connection, and fails the calls that were sent on it. Reconnects automatically if `keepConnected` is set. */
+  /**
+   * Drops the connection, and fails the calls that were sent on it. Reconnects automatically if `keepConnected` is set.
+   *
+   * @internal
+   */
   disconnect(text: string): void {
     this.#connection?.terminate({ cause: "closed", text });
   }

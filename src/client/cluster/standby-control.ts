@@ -52,6 +52,7 @@ const verifyAttemptsMax = 3;
 export class StandbyControl {
   readonly #core: ClientCore;
 
+  /** @internal */
   constructor(core: ClientCore) {
     this.#core = core;
   }

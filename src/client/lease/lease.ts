@@ -15,6 +15,7 @@ export class Lease {
   readonly #state: LeaseState;
   readonly #leases: Leases;
 
+  /** @internal */
   constructor(state: LeaseState, leases: Leases) {
     this.id = state.id;
     this.ttlMs = state.ttlMs;

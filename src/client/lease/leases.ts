@@ -31,6 +31,7 @@ export class Leases {
   readonly #core: ClientCore;
   readonly #ranges: RangeReads;
 
+  /** @internal */
   constructor(core: ClientCore) {
     this.#core = core;
     this.#ranges = new RangeReads(core);

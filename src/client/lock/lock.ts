@@ -22,6 +22,7 @@ export class Lock implements HeldLock {
   /** The lease of the lock. Keys that were put with this lease are deleted when the lock is released or expires. */
   readonly lease: Lease;
 
+  /** @internal */
   constructor({ key, fence, lease }: Pick<Lock, "key" | "fence" | "lease">) {
     this.key = key;
     this.fence = fence;
@@ -56,6 +57,7 @@ export class Lock implements HeldLock {
 export class Leadership extends Lock {
   readonly #client: KeyClient;
 
+  /** @internal */
   constructor(lock: Lock, client: KeyClient) {
     super(lock);
     this.#client = client;

@@ -19,6 +19,7 @@ export class Scan<Row> implements AsyncIterable<Row> {
   #revision: number | undefined;
   #ageMs: number | undefined;
 
+  /** @internal */
   constructor(asked: RangeRead, signal: AbortSignal | undefined, ask: AskForPage<Row>) {
     this.#ask = ask;
     this.#asked = asked;
@@ -39,7 +40,7 @@ export class Scan<Row> implements AsyncIterable<Row> {
     return this.#ageMs;
   }
 
-  /** Returns a scan of the same rows, each changed by `change`. */
+  /** @internal Returns a scan of the same rows, each changed by `change`. */
   static map<From, To>(scan: Scan<From>, change: (row: From) => To): Scan<To> {
     return new Scan(scan.#asked, scan.#signal, async (request, signal) => {
       const page = await scan.#ask(request, signal);

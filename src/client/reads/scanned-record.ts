@@ -92,6 +92,7 @@ export class ScannedRecord {
    */
   declare readonly remainingMs?: number;
 
+  /** @internal */
   constructor(
     key: Bytes,
     value: Bytes,
@@ -151,6 +152,7 @@ export class KeyVersion {
   /** With the option `authors`: who made the change. Absent for an expiry, and while authentication is disabled. */
   declare readonly user?: string;
 
+  /** @internal */
   constructor(
     key: Bytes,
     revision: number,

@@ -53,6 +53,8 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
   /**
    * Opens a snapshot over the connection `options.end`. With `isFresh`, the snapshot includes every entry that the node has
    * applied so far. On failure, closes the connection and rejects with a KVError.
+   *
+   * @internal
    */
   static async open(options: SnapshotStreamOptions, isFresh: boolean): Promise<SnapshotStream> {
     try {

@@ -19,6 +19,7 @@ export interface Token {
 export class Auth {
   readonly #core: ClientCore;
 
+  /** @internal */
   constructor(core: ClientCore) {
     this.#core = core;
   }

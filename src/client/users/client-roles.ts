@@ -19,6 +19,7 @@ export type PermittedKeys = GivenBytes | GivenRange | { readonly key: GivenBytes
 export class Roles {
   readonly #core: ClientCore;
 
+  /** @internal */
   constructor(core: ClientCore) {
     this.#core = core;
   }

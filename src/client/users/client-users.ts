@@ -16,6 +16,7 @@ import type { User } from "./user-list.ts";
 export class Users {
   readonly #core: ClientCore;
 
+  /** @internal */
   constructor(core: ClientCore) {
     this.#core = core;
   }

@@ -64,7 +64,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     this.#maxBytes = maxBytes;
   }
 
-  /** Applications call `client.cache`. */
+  /** @internal Applications call `client.cache`. */
   static async open(client: RangeReader, context: CallContext, options: CacheOptions): Promise<KeyCache> {
     const { start, end } = rangeOf(options);
     checkOptions("cache the keys", options, optionsOf.cache);

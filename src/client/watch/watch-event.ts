@@ -23,6 +23,7 @@ export class WatchEvent {
   /** With the option `authors`: who made the change. Absent for an expiry, and while authentication is disabled. */
   declare readonly user?: string;
 
+  /** @internal */
   constructor(
     type: EventKind,
     revision: number,

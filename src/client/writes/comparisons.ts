@@ -9,13 +9,16 @@ import { ambiguityOf } from "./ambiguous-conditions.ts";
 
 /** A condition for a transaction's `if`. Create one with `compare`, for example `compare.valueOf("a").is("1")`. */
 export class Comparison {
-  /** The comparison in the form that is sent to the servers. */
+  /** @internal The comparison in the form that is sent to the servers. */
   readonly asked: WireComparison;
+  /** Exists only for the type checker, which would otherwise accept any object as a comparison. */
+  protected declare readonly isComparison: true;
 
   static {
     recognizeCopies(Comparison, "Comparison");
   }
 
+  /** @internal */
   constructor(asked: WireComparison) {
     this.asked = asked;
   }

@@ -15,16 +15,20 @@ export interface ResultContext {
 
 /** One read or write in a transaction. Create it with `operations`, for example `operations.get("a")`. */
 export class Operation<Result> {
-  /** The operation in the form that is sent to the servers. */
+  /** @internal The operation in the form that is sent to the servers. */
   readonly asked: WireOperation;
+  /** @internal */
   readonly resultOf: (result: OperationResult, context: ResultContext) => Result;
-  /** For an inner transaction, the prefix of the namespace that has made it. */
+  /** Exists only for the type checker, which infers a transaction's results from it. */
+  protected declare readonly result: Result;
+  /** @internal For an inner transaction, the prefix of the namespace that has made it. */
   readonly prefix: Bytes | undefined;
 
   static {
     recognizeCopies(Operation, "Operation");
   }
 
+  /** @internal */
   constructor(
     asked: WireOperation,
     resultOf: (result: OperationResult, context: ResultContext) => Result,

@@ -60,16 +60,17 @@ interface Parts extends Origin {
 export class NewTransaction {
   readonly #origin: Origin;
 
+  /** @internal */
   constructor(send: SendChange, options: PutOptions = {}, prefix = emptyBytes) {
     this.#origin = { send, options, prefix };
   }
 
-  /** Returns the same builder for the keys of a namespace. */
+  /** @internal Returns the same builder for the keys of a namespace. */
   static within(empty: NewTransaction, prefix: Bytes): NewTransaction {
     return new NewTransaction(empty.#origin.send, empty.#origin.options, prefix);
   }
 
-  /** Runs a transaction that is in the servers' form already, and returns their result as it is. */
+  /** @internal Runs a transaction that is in the servers' form already, and returns their result as it is. */
   static run(
     empty: NewTransaction,
     asked: WireTransaction,
@@ -103,6 +104,7 @@ export class ConditionalTransaction {
   readonly #origin: Origin;
   readonly #comparisons: readonly Comparison[];
 
+  /** @internal */
   constructor(origin: Origin, comparisons: readonly Comparison[]) {
     this.#origin = origin;
     this.#comparisons = comparisons;
@@ -129,6 +131,7 @@ export class ConditionalTransaction {
  * gets the same result.
  */
 export class ReadyTransaction<Result> implements PromiseLike<Result> {
+  /** @internal */
   protected readonly parts: Parts;
   #result: Promise<Result> | undefined;
 
@@ -136,6 +139,7 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
     recognizeCopies(ReadyTransaction, "ReadyTransaction");
   }
 
+  /** @internal */
   constructor(parts: Parts) {
     this.parts = parts;
   }
@@ -193,7 +197,7 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
     return this.parts.options.whileHeld !== undefined;
   }
 
-  /** The transaction in the form that is sent to the servers. */
+  /** @internal The transaction in the form that is sent to the servers. */
   get asked(): WireTransaction {
     const { comparisons, ifTrue, ifFalse } = this.parts;
     return {
@@ -204,6 +208,7 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
     };
   }
 
+  /** @internal */
   resultOf({ isTrue, results }: WireResult, context: ResultContext): Result {
     const operations = isTrue ? this.parts.ifTrue : this.parts.ifFalse;
     const { revision } = context;

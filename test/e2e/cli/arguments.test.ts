@@ -88,7 +88,7 @@ test("names of files, flags and servers that are not UTF-8 are refused with stat
     [`kvraft ${bad}`, "Unknown command"],
     [`KVRAFT_ENDPOINTS=${bad}:1 kvraft get k`, "is not a host:port"],
     [
-      `env -u KVRAFT_ENDPOINTS XDG_CONFIG_HOME=${bad} kvraft get k`,
+      `unset KVRAFT_ENDPOINTS; XDG_CONFIG_HOME=${bad} kvraft get k`,
       "XDG_CONFIG_HOME or HOME is not valid UTF-8 text",
     ],
   ]) {

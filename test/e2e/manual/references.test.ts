@@ -54,10 +54,10 @@ function library(): string[] {
     .sort();
   for (const file of [
     ...files,
-    "dist/library/kv/key-record.d.ts",
+    "dist/library/wire/key-record.d.ts",
     "dist/library/api/status.d.ts",
     "dist/library/lib/standby-status.d.ts",
-    "dist/library/kv/reports/activity-report.d.ts",
+    "dist/library/wire/reports/activity-report.d.ts",
   ])
     for (const [text, name] of read(file).matchAll(pattern))
       if (!declarations.has(name!))

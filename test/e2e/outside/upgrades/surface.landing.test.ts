@@ -39,10 +39,25 @@ describe(`the binary keeps from ${previousRelease}`, () => {
 });
 
 /** The changelog has an upgrade step for each of these. */
-const intendedBreaks = [];
+const intendedBreaks = ["address", "env", "hello", "options"].map(
+  (name) => `kvraft: ClientEnd(${name}) is removed`,
+);
+const withdrawnMembers = {
+  ClientEnd: [
+    ...["abandonLeaderCalls", "beginMessage", "call", "check", "connect", "credentials"],
+    ...["credentialsProblem", "disconnect", "endMessage", "expectCluster", "flush", "gate"],
+    ...["hasWrongCredentials", "helloReply", "isClosed", "isForeign", "isPortClosed", "isReady"],
+    ...["isUsed", "measure", "onSilent", "queuedBytes", "release", "request"],
+    ...["send", "serverTimeMs", "servers", "serversAtMs", "twin", "useCredentials"],
+    ...["wantedClusterId"],
+  ],
+  Comparison: ["asked"],
+  Operation: ["asked", "prefix", "resultOf"],
+  ReadyTransaction: ["asked", "parts", "resultOf"],
+};
 
 test(`the library keeps the exports of ${previousRelease}, and their types`, async () => {
-  const { breaks, exportCount } = comparePackages(await packageOf(previousRelease), root);
+  const { breaks, exportCount } = comparePackages(await packageOf(previousRelease), root, withdrawnMembers);
   expect(breaks.sort()).toEqual(intendedBreaks.toSorted());
   expect(exportCount).toBeGreaterThan(100);
 });
