@@ -24,7 +24,10 @@ const patiently = "--timeout=50s";
 let tls;
 
 const cli = (words: string, env = root, stdin = "") =>
-  kvraft(["-e", addresses.join(), "--cacert", tls.ca, ...words.split(" ")], { cwd, env, stdin });
+  kvraft(
+    [...(words.includes(" -e ") ? [] : ["-e", addresses.join()]), "--cacert", tls.ca, ...words.split(" ")],
+    { cwd, env, stdin },
+  );
 const sync = (count: number, flags = patiently, env = root) =>
   cli(`member sync ${addresses.slice(0, count).join(" ")} --within=127.0.0.?:${port} --yes ${flags}`, env);
 const logs = () => servers.map(({ log }) => log.slice(-1500)).join("\n--\n");
