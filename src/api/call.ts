@@ -27,8 +27,6 @@ export interface AdminCall<Request, Response> {
   readonly servers?: readonly ("member" | "joiner")[];
   /** The feature level that the cluster needs. Below it, the call is not forwarded: the leader may not know it. */
   readonly level?: FeatureLevel;
-  /** The call is forwarded only to a leader whose build supports this level, because an older one may disconnect at it. */
-  readonly leaderLevel?: FeatureLevel;
   /** The first release that knows each form of the call, if a supported one does not. That one answers NoKeyValue. */
   readonly since?: string;
   /** Set if the answer must not come from a member that has just joined, which may not know the users yet. */

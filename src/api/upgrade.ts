@@ -22,8 +22,8 @@ export interface UpgradeMember {
 export interface UpgradeStatus {
   /**
    * - `current`: no member supports a higher feature level than the cluster has, so there is nothing to finalize
-   * - `mixed`: some members support the next level, and others do not
-   * - `waiting`: all members support it, and the upgrade is not finalized yet
+   * - `mixed`: some members support a higher level than others
+   * - `waiting`: all members support the same higher level, and the upgrade is not finalized yet
    * - `unknown`: a member or the leader does not answer
    */
   readonly state: "current" | "mixed" | "waiting" | "unknown";
@@ -62,13 +62,15 @@ export function judgeUpgrade(nodes: readonly NodeStatus[]): UpgradeStatus | unde
   const targetLevel = Math.max(level, Math.min(levelMax, ...supported));
   const isComplete = leader !== undefined && answering.length === listed.length;
   const state = isComplete ? stateOf(level, supported) : "unknown";
-  const members = listed.map(upgradeMemberOf);
   // A member that has not applied a rise yet still reports the earlier level.
   const reports = answering.flatMap((node) => (node.level === level ? (node.upgrade ?? []) : []));
-  const oldest = [firstReleaseOf(level), ...reports.map(({ oldestVersion }) => oldestVersion)]
+  // A member without a report may run this release, which works with fewer earlier ones than the others do.
+  const own = reports.length < listed.length ? firstReleaseOf(level) : undefined;
+  const oldest = [own, ...reports.map(({ oldestVersion }) => oldestVersion)]
     .filter((version) => version !== undefined)
     .sort(compareVersions)
     .at(-1);
+  const members = listed.map((node) => upgradeMemberOf(node, oldest));
   const waitMs = remainingWaitMs(answering.map(({ upgrade }) => upgrade));
   // The member that does not answer may be the only one that was upgraded.
   const mayBeNewer = ({ version }: UpgradeMember): boolean =>
@@ -86,8 +88,15 @@ export function judgeUpgrade(nodes: readonly NodeStatus[]): UpgradeStatus | unde
 }
 
 function stateOf(level: number, supported: readonly number[]): UpgradeStatus["state"] {
-  if (Math.min(...supported) > level) return "waiting";
-  return Math.max(...supported) > level ? "mixed" : "current";
+  const highest = Math.max(...supported);
+  if (highest <= level) return "current";
+  return Math.min(...supported) < highest ? "mixed" : "waiting";
+}
+
+/** Whether the rise to `targetLevel` ends the rollback. It does not if that release supports `targetLevel` too. */
+export function endsRollback({ level, targetLevel, rollbackTo }: UpgradeStatus): boolean {
+  const first = firstReleaseOf(targetLevel);
+  return targetLevel > level && (first === undefined || compareVersions(first, rollbackTo ?? "") > 0);
 }
 
 /** Returns the status of each member in the leader's list. The given `nodes` may lack a member, or include a non-member. */
@@ -99,7 +108,11 @@ function membersOf(leader: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus
   return [leader, ...followers].sort((a, b) => (a.address < b.address ? -1 : 1));
 }
 
-function upgradeMemberOf({ address, name, version, supportedLevel, upgrade }: NodeStatus): UpgradeMember {
-  const { newSettings = [], missingSettings } = upgrade ?? {};
+function upgradeMemberOf(
+  { address, name, version, supportedLevel, upgrade }: NodeStatus,
+  oldest?: string,
+): UpgradeMember {
+  // The settings that a member lists for a rollback to an even older release must stay.
+  const { newSettings = [], missingSettings } = (upgrade?.oldestVersion === oldest && upgrade) || {};
   return { address, name, version, supportedLevel, newSettings, missingSettings };
 }

@@ -111,8 +111,6 @@ export interface ServerConfig
     Omit<SettingValues<Rows>, "peerListen" | "rejoin" | "rejoinsPerDay" | "insecurePeers"> {
   /** @internal No setting: a start derives it from `etcd.dialect` and the layout of the data directory. */
   readonly dialect?: Dialect;
-  /** @internal No setting: whether the file itself has `secure`, which 0.15.0 refuses. */
-  readonly isSecureInFile?: true;
   readonly me: number;
   /** A server that joins an existing cluster may list only itself. */
   readonly servers: readonly ListedServer[];

@@ -70,7 +70,7 @@ const toOpen = [
   "  secure: false",
 ];
 const toStayOpen = [
-  "To continue as before, with the TLS and the passwords that this server has, set this variable, which allows a rollback:",
+  "To continue as before, with the TLS and the passwords that this server has, set this variable:",
   "  KVRAFT_SECURE=false",
   'An embedded server reads no variables, and needs "secure: false" in its file.',
 ];

@@ -77,7 +77,6 @@ export function parseServerConfig(
     scrubEveryMs: readOptional(file, "scrub")?.everyMs,
     tracing: readOptional(file, "tracing"),
     membership,
-    isSecureInFile: file.isInFile("secure") || undefined,
   };
   if (areForPeers) checkNativeClients(file, servers);
   if (servers && membership) checkPeerless(file, { servers, ...ports, membership });

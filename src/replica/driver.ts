@@ -27,7 +27,7 @@ import type {
   Write,
 } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
-import { minSupportedLevel } from "../wire/feature-level.ts";
+import { minClusterLevel } from "../wire/feature-level.ts";
 import { Applier, type ApplierOptions } from "./applier.ts";
 import { DriverMeter } from "./driver-meter.ts";
 import type { LogCompaction } from "./log-compaction.ts";
@@ -193,9 +193,9 @@ export class Driver {
     return this.#raft.isLeader && this.#readyTerm === this.#raft.term && !this.#isRetired;
   }
 
-  /** Whether this node serves as the leader. The data of an old release must first be raised to `minSupportedLevel`. */
+  /** Whether this node serves as the leader. The data of an old release must first be raised to `minClusterLevel`. */
   get isReady(): boolean {
-    return this.hasTakenOver && this.#options.machine.featureLevel >= minSupportedLevel;
+    return this.hasTakenOver && this.#options.machine.featureLevel >= minClusterLevel;
   }
 
   /** Passes a received message to Raft. Returns an error if the message violates the protocol. */

@@ -2,7 +2,7 @@ import { remainingWaitMs } from "../api/upgrade.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
 import type { NodeId } from "../raft/types.ts";
 import { featureLevelCommand } from "../wire/command.ts";
-import { type FeatureLevel, minSupportedLevel } from "../wire/feature-level.ts";
+import { type FeatureLevel, minClusterLevel } from "../wire/feature-level.ts";
 import type { Status } from "../wire/result-status.ts";
 import { foundingLevel } from "./datadir/data-directory.ts";
 import type { MemberParts } from "./member-parts.ts";
@@ -21,7 +21,7 @@ const finalizeCommand = '"kvraft upgrade finalize"';
  * above the setting `levelMax`. It also waits for the finalization: until an operator calls `finalize`, or every member has
  * waited as long as the strictest one demands.
  *
- * Stored data below `minSupportedLevel` is the exception: the leader raises it to that level at once, and serves nothing
+ * Stored data below `minClusterLevel` is the exception: the leader raises it to that level at once, and serves nothing
  * before. It waits for no absent member, because one that supports less is refused anyway.
  */
 export class FeatureLevelRaiser {
@@ -58,8 +58,8 @@ export class FeatureLevelRaiser {
   tick(): void {
     this.#noticeRise();
     const { machine, driver } = this.#replica;
-    if (machine.featureLevel < minSupportedLevel) {
-      if (driver.hasTakenOver && this.inLog < minSupportedLevel) this.#propose(minSupportedLevel);
+    if (machine.featureLevel < minClusterLevel) {
+      if (driver.hasTakenOver && this.inLog < minClusterLevel) this.#propose(minClusterLevel);
       return;
     }
     this.#countWait();
@@ -67,9 +67,9 @@ export class FeatureLevelRaiser {
     if (this.#mayPropose(level) && this.#hasWaited) this.#proposeIfAllHaveWaited(level);
   }
 
-  /** A rise would halt a standby that does not support the next level, so the wait begins only after its upgrade. */
+  /** A rise would halt a standby that does not support the new level, so the wait begins only after its upgrade. */
   noticeStandby(supported: FeatureLevel): void {
-    if (supported <= this.#replica.machine.featureLevel) this.#wait.reset();
+    if (supported < this.#replica.level) this.#wait.reset();
   }
 
   stop(): void {
@@ -109,7 +109,7 @@ export class FeatureLevelRaiser {
     const reason = this.#reasonAgainst(level);
     const steps = reason === undefined ? [] : [reason.text];
     const isWaiting =
-      level > Math.max(minSupportedLevel, this.inLog) && (!this.#hasWaited || this.#isAwaitingOthers);
+      level > Math.max(minClusterLevel, this.inLog) && (!this.#hasWaited || this.#isAwaitingOthers);
     if (isWaiting) steps.push(`run ${finalizeCommand}, after which the members cannot be rolled back`);
     const why = steps.join(", and then ") || "the level rises in a moment: try again";
     const text = `The request needs level ${level}, and the cluster has level ${this.#replica.machine.featureLevel}: ${why}`;
@@ -127,7 +127,7 @@ export class FeatureLevelRaiser {
   #propose(level: FeatureLevel): boolean {
     const { driver, raft } = this.#replica;
     // Below the floor, nobody can free space before this entry is applied.
-    const mayUseReserve = level === minSupportedLevel;
+    const mayUseReserve = level === minClusterLevel;
     const { ok } = driver.propose(featureLevelCommand(level), mayUseReserve);
     if (ok) this.#proposed = { term: raft.term, level };
     return ok;
@@ -135,22 +135,22 @@ export class FeatureLevelRaiser {
 
   /**
    * Counts the time towards the automatic finalization of an upgrade. Time counts only while every member is known to be
-   * upgraded, so removing the last old member starts the wait rather than ending it.
+   * upgraded, so removing the last old member starts the wait rather than ending it. One wait covers all levels up to this
+   * build's, so a member that supports only the next level is not upgraded.
    */
   #countWait(): void {
-    const { machine, members, config, log } = this.#replica;
+    const { machine, members, config, log, level } = this.#replica;
     const finalizeAfterMs = finalizeAfterMsOf(config);
-    const level = machine.featureLevel;
-    if (this.#replica.level <= level) return this.#wait.reset();
+    if (level <= machine.featureLevel) return this.#wait.reset();
     const levels = members.inForce.list.map((member) => this.supportedBy(member.nodeId));
-    if (levels.some((supported) => supported !== undefined && supported <= level)) this.#wait.reset();
-    const isCounted = levels.every((supported = 0) => supported > level);
+    if (levels.some((supported) => supported !== undefined && supported < level)) this.#wait.reset();
+    const isCounted = levels.every((supported = 0) => supported >= level);
     this.#wait.tick(isCounted);
     if (!isCounted || this.#hasToldWait || finalizeAfterMs === 0) return;
     this.#hasToldWait = true;
     log(
       "info",
-      `All members support level ${level + 1}, and can be rolled back until the upgrade is finalized; ` +
+      `All members support level ${level}, and can be rolled back until the upgrade is finalized; ` +
         '"kvraft upgrade status" tells when that happens',
     );
   }

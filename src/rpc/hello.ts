@@ -22,8 +22,8 @@
  *     10   hello    the address that the sender dialled, host:port; only together with tag 9
  *     11   hello    a committed log index at which the sender was a member, varint
  *     12   both     "1": a client asks whether the cluster is a primary, and the server says that it is; from 0.13.0 on
- *     13   hello    padding, which 0.15.0 sends, and every release skips
- *     14   reply    "1": a write's new attempt replaces the attempt that the server holds; to clients, from 0.15.0 on
+ *     13   -        not to be reused: 0.15.0 sends padding in it
+ *     14   -        not to be reused: 0.16.0 sends "1" in its replies to clients
  *     15   hello    "1": a large request of this member has stalled on an earlier connection
  *
  * A boot is one start of a server's process. Its id is random.
@@ -200,8 +200,6 @@ export interface HelloReply {
   readonly start?: ProcessStart;
   /** Absent if the server's cluster is a standby or fenced, and unless the hello has `asksRole`. */
   readonly isPrimary?: boolean;
-  /** Whether a write's new attempt replaces an earlier one that the server still holds back. Only clients are told. */
-  readonly replacesAttempts?: boolean;
 }
 
 /** Makes a hello, the first message on a connection. It contains the protocol versions that this build supports. */
@@ -280,7 +278,6 @@ export function encodeHelloReply(output: ByteWriter, reply: HelloReply): void {
   writeField(output, serversTag, reply.servers);
   writeStart(output, reply.start);
   writeField(output, primaryTag, reply.isPrimary ? "1" : "");
-  writeField(output, replacesAttemptsTag, reply.replacesAttempts ? "1" : "");
 }
 
 /**
@@ -299,7 +296,7 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
     valueBytesMax: input.u32(),
   };
   if (reply.timeMs > timeMsMax) throw new DecodeError("the hello's answer has an invalid timestamp");
-  const { text, leader, bootId, servers, start, isPrimary, replacesAttempts } = readFields(input);
+  const { text, leader, bootId, servers, start, isPrimary } = readFields(input);
   return {
     ...reply,
     text,
@@ -308,7 +305,6 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
     servers,
     ...(start && { start }),
     ...(isPrimary && { isPrimary }),
-    ...(replacesAttempts && { replacesAttempts }),
   };
 }
 
@@ -349,7 +345,6 @@ const nonceTag = 9;
 const toTag = 10;
 const memberAtTag = 11;
 const primaryTag = 12;
-const replacesAttemptsTag = 14;
 const stalledTag = 15;
 
 function readMagic(input: ByteReader): void {
@@ -402,8 +397,7 @@ function readStart(bytes: Bytes): ProcessStart {
 }
 
 /** The optional fields of a hello (the first message on a connection) or of its answer. */
-interface Fields
-  extends Pick<HelloReply, "text" | "leader" | "bootId" | "servers" | "isPrimary" | "replacesAttempts"> {
+interface Fields extends Pick<HelloReply, "text" | "leader" | "bootId" | "servers" | "isPrimary"> {
   readonly address: string;
   readonly clientAddress: string;
   readonly start: ProcessStart | undefined;
@@ -424,7 +418,6 @@ function readFields(input: ByteReader): Fields {
     clientAddress: "",
     to: "",
     isPrimary: false,
-    replacesAttempts: false,
     hasStalled: false,
   };
   let nonce: Bytes | undefined;
@@ -441,7 +434,6 @@ function readFields(input: ByteReader): Fields {
     const text = printable(fromUtf8(cut(tag, bytes)));
     if (tag === textTag) fields.text = text;
     else if (tag === primaryTag) fields.isPrimary = text === "1";
-    else if (tag === replacesAttemptsTag) fields.replacesAttempts = text === "1";
     else if (tag === stalledTag) fields.hasStalled = text === "1";
     else if (tag === toTag) fields.to = text;
     else if (tag === leaderTag) fields.leader = text;

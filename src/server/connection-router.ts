@@ -168,7 +168,6 @@ export class ConnectionRouter implements Router {
       servers: replica?.serverAddresses.join(" ") ?? "",
       ...(replica && { start: replica.boots.start }),
       ...(hello.asksRole && replica?.servedRole.role === "primary" && { isPrimary: true }),
-      ...(hello.role === "client" && { replacesAttempts: true }),
     };
     const refusal = helloRefusalOf(hello, replica);
     if (refusal !== undefined) return { ...welcome, refusal };

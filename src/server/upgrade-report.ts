@@ -25,11 +25,7 @@ export function upgradeReportOf({
     // Before 0.17.0, a site cannot log in at the other with the cluster key, and so could not fence itself.
     ...(config.standby?.usesClusterKey &&
       compareVersions(oldestVersion, "0.17.0") < 0 && { missingSettings: ["standby.urlFile"] }),
-    newSettings: settingsAfter(oldestVersion, serverSettings, {
-      ...config,
-      // 0.15.0 ignores KVRAFT_SECURE=false, and behaves as it says.
-      secure: config.secure || config.isSecureInFile,
-    }),
+    newSettings: settingsAfter(oldestVersion, serverSettings, config),
   };
 }
 

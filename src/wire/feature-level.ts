@@ -6,12 +6,15 @@ export type FeatureLevel = number;
 /** The highest feature level that this build supports. */
 export const supportedLevel: FeatureLevel = 10;
 
+/** The floor: this build works only with the members and clients that support this level, as `minSupportedRelease` does. */
+export const minSupportedLevel: FeatureLevel = 9;
+export const minSupportedRelease = "0.16.0";
+
 /**
- * The floor: this build works with the members and clients of `minSupportedRelease` and later, and serves only from
- * `minSupportedLevel` on. Stored data of a lower level still opens, so each level below keeps its meaning in the log.
+ * The lowest level at which a cluster serves. It is below the floor, because a cluster of `minSupportedRelease` may not be
+ * finalized yet. Stored data of a lower level still opens, so each level below keeps its meaning in the log.
  */
-export const minSupportedLevel: FeatureLevel = 8;
-export const minSupportedRelease = "0.15.0";
+export const minClusterLevel: FeatureLevel = 8;
 
 /** From this feature level on, the state machine keeps a history: the events and the old values of the keys. */
 export const historyLevel = 2;
@@ -91,9 +94,8 @@ export const checkedRotationLevel = 10;
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 
-/** The first supported release of each level, from `minSupportedLevel` on, and what each later level adds for users. */
-const releases: Readonly<Record<FeatureLevel, { readonly version: string; readonly adds?: string }>> = {
-  [minSupportedLevel]: { version: minSupportedRelease },
+/** The first release of each level above `minClusterLevel`, and what the level adds for users. */
+const releases: Readonly<Record<FeatureLevel, { readonly version: string; readonly adds: string }>> = {
   9: {
     version: "0.16.0",
     adds:
@@ -103,14 +105,14 @@ const releases: Readonly<Record<FeatureLevel, { readonly version: string; readon
   10: { version: "0.17.0", adds: "a check that refuses the second of two concurrent password rotations" },
 };
 
-/** Returns the oldest release that can be a member at this level. Undefined if this build knows none. */
+/** Returns the oldest release that can be a member beside this build at this level. Undefined if this build knows none. */
 export function firstReleaseOf(level: FeatureLevel): string | undefined {
   return releases[Math.max(level, minSupportedLevel)]?.version;
 }
 
 /** Describes what the levels above `level` add, up to `highest`. */
 export function featuresAbove(level: FeatureLevel, highest: FeatureLevel): string[] {
-  const first = Math.max(level, minSupportedLevel) + 1;
+  const first = Math.max(level, minClusterLevel) + 1;
   return Array.from(
     { length: Math.max(0, highest - first + 1) },
     (_, at) => releases[first + at]?.adds ?? "a command for tests",

@@ -4,6 +4,7 @@ import { version } from "../../package.json";
 import { apiVersion } from "../../src/protocols/etcd/version.ts";
 import { buildArtifacts, installHelm, manualBlocks, packChart } from "../e2e/outside/artifacts.ts";
 import { condaPrograms } from "../e2e/outside/programs.ts";
+import { previousRelease as previous } from "../e2e/outside/release-programs.ts";
 import { cleanUp } from "../support/processes/processes.ts";
 import { installDebian } from "./debian.ts";
 import { Guest, withOwnClock } from "./guest.ts";
@@ -14,7 +15,6 @@ import { binaryOf, imageStore, packImages } from "./images.ts";
 
 afterAll(cleanUp);
 
-const previous = "0.15.0";
 const pods = ["kvraft-0", "kvraft-1", "kvraft-2"];
 const chart = `kvraft-${version}-chart.tgz`;
 let guest: Guest;
@@ -136,7 +136,6 @@ test("the manual's commands install three members with TLS, and those of the not
   const [, certificates] = /### Your own certificates.*?```sh\n(.*?)```/s.exec(
     readFileSync("docs/reference/deployment.md", "utf8"),
   );
-  // 0.15.0 cannot run in a secure pod.
   const helm = `${certificates}${kubectl} create secret generic root --from-file password
     kubectl label namespace kvraft pod-security.kubernetes.io/enforce=restricted
     helm -f /opt/node/values.yml --set image.tag=${previous},secure=false,tls.secret=tls`;

@@ -62,8 +62,9 @@ describe.each([
     const override = "/etc/systemd/system/kvraft.service.d";
     expect(await configure()).not.toContain("start again");
     await guest.run("sed -i.secure /^secure:/d /etc/kvraft/kvraft.yml");
-    const [lines] = /\[Service\]\n.*/.exec(await configure());
-    await guest.run(`mkdir ${override}; echo '${lines}' > ${override}/override.conf`);
+    expect(await configure()).toMatch(/may not start again.*secure is missing.* KVRAFT_SECURE=false\n/s);
+    await guest.run(`mkdir ${override}
+      printf '[Service]\\nEnvironment=KVRAFT_SECURE=false\\n' > ${override}/override.conf`);
     expect(await configure()).not.toContain("start again");
     await guest.run(`echo 'KVRAFT_SECURE="false"' > '/etc/kvraft/the variables'
       printf '[Service]\\nEnvironmentFile=/etc/kvraft/the variables\\nEnvironmentFile=-/absent\\n' > ${override}/override.conf`);

@@ -450,8 +450,8 @@ interface UpgradeMember {
 interface UpgradeStatus {
     /**
      * - `current`: no member supports a higher feature level than the cluster has, so there is nothing to finalize
-     * - `mixed`: some members support the next level, and others do not
-     * - `waiting`: all members support it, and the upgrade is not finalized yet
+     * - `mixed`: some members support a higher level than others
+     * - `waiting`: all members support the same higher level, and the upgrade is not finalized yet
      * - `unknown`: a member or the leader does not answer
      */
     readonly state: "current" | "mixed" | "waiting" | "unknown";

@@ -32,18 +32,8 @@ run_check() {
   fi
 }
 if [ -e /etc/kvraft/kvraft.yml ] && ! problem=$(run_check "$@" 2>&1); then
-  case $problem in
-    *'the setting secure is missing'*)
-      cat << 'END'
-kvraft: Other machines can reach this server, so it does not start again until you have chosen the setting secure.
-To continue as before, run "systemctl edit kvraft" now, and add these lines, which allow a rollback:
-  [Service]
-  Environment=KVRAFT_SECURE=false
-"Secure a running cluster" in docs/security.md has the steps for secure: true.
-END
-      ;;
-    *) printf '%s\n' "kvraft: The server may not start again. Correct its configuration now, until \"$check\" passes:" "$problem" ;;
-  esac >&2
+  echo "kvraft: The server may not start again. Correct its configuration now, until \"$check\" passes:" >&2
+  printf '%s\n' "$problem" >&2
 fi
 if systemctl --quiet is-active kvraft; then
   echo 'kvraft: The server still runs the previous binary. Run "systemctl restart kvraft" on one member at a time.'

@@ -1,7 +1,7 @@
 /** The calls that ask one server about itself or its copy of the data, and the finalization of an upgrade. */
 
 import { method } from "../../rpc/method.ts";
-import { minSupportedLevel, purgeLevel } from "../../wire/feature-level.ts";
+import { purgeLevel } from "../../wire/feature-level.ts";
 import {
   type NamedSize,
   spaceOf,
@@ -116,7 +116,6 @@ export const clusterCalls = {
     permission: "finalize-upgrade",
     route: "leader",
     servers: ["member"],
-    leaderLevel: minSupportedLevel + 1,
     needsUsers: true,
     isChange: () => true,
     audit: (level) => ({ level }),

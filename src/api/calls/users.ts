@@ -102,7 +102,6 @@ export const userCalls = {
     permission: "change-own-password",
     isCheckedLater: true,
     level: passwordsLevel,
-    since: "0.16.0",
     isChange: () => true,
   }),
   /** It needs no feature level, because it proposes only changes that each supported release applies. */

@@ -1,4 +1,4 @@
-import type { UpgradeStatus } from "../../api/upgrade.ts";
+import { endsRollback, type UpgradeStatus } from "../../api/upgrade.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -54,17 +54,16 @@ export const upgradeFinalizeCommand = defineCommand({
     }),
 });
 
-function planText({
-  level,
-  targetLevel,
-  pending,
-  rollbackTo = "the previous release",
-}: UpgradeStatus): string {
+function planText(status: UpgradeStatus): string {
+  const { level, targetLevel, pending, rollbackTo = "the previous release" } = status;
+  const ending = [
+    `It ends the rollback to ${rollbackTo}. That release then cannot be a member,`,
+    "follow this cluster as a standby, or restore its new automatic backups.",
+  ];
   return [
     `This raises the feature level from ${level} to ${targetLevel}, and cannot be undone.`,
     ...pending.slice(0, targetLevel - level).map((feature) => `It enables: ${feature}.`),
-    `It ends the rollback to ${rollbackTo}. That release then cannot be a member,`,
-    "follow this cluster as a standby, or restore its new automatic backups.",
+    ...(endsRollback(status) ? ending : [`A rollback to ${rollbackTo} stays possible.`]),
     "",
   ].join("\n");
 }

@@ -1,4 +1,4 @@
-import type { UpgradeMember, UpgradeStatus } from "../../api/upgrade.ts";
+import { endsRollback, type UpgradeMember, type UpgradeStatus } from "../../api/upgrade.ts";
 import { roundedAge } from "../../lib/text.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -67,8 +67,9 @@ export function progressOf({ state, level, targetLevel, levelMax, members }: Upg
   const namesOf = (isWanted: (supported: number | undefined) => boolean): string =>
     members.flatMap(({ address, supportedLevel }) => (isWanted(supportedLevel) ? address : [])).join(", ");
   if (state === "current") return "there is nothing to finalize";
+  const highest = Math.max(...members.map(({ supportedLevel = 0 }) => supportedLevel));
   if (state === "mixed")
-    return `upgrade the remaining members: ${namesOf((supported = 0) => supported <= level)}`;
+    return `upgrade the remaining members: ${namesOf((supported = 0) => supported < highest)}`;
   if (state === "unknown") {
     const silent = namesOf((supported) => supported === undefined);
     return silent === "" ? "there is no leader" : `start or remove the members that do not answer: ${silent}`;
@@ -78,18 +79,16 @@ export function progressOf({ state, level, targetLevel, levelMax, members }: Upg
     : `the leader's setting levelMax holds it at ${levelMax}`;
 }
 
-function rollbackOf(
-  { state, level, rollbackTo, finalizesInMs, targetLevel }: UpgradeStatus,
-  nowMs: number,
-): string {
+function rollbackOf(status: UpgradeStatus, nowMs: number): string {
+  const { state, level, rollbackTo, finalizesInMs } = status;
   if (rollbackTo === undefined)
     return `only through a backup, if it is to a release that lacks level ${level}; see "kvraft help snapshot restore"`;
   const possible = `possible to ${rollbackTo}`;
+  if (state === "current" || (state === "waiting" && !endsRollback(status)))
+    return `${possible}, with no deadline`;
   if (finalizesInMs !== undefined) {
     const time = `${new Date(nowMs + finalizesInMs).toISOString().slice(0, 16)}Z`;
     return `${possible}, until ${time} (in ${roundedAge(finalizesInMs)}), when the cluster finalizes the upgrade`;
   }
-  if (state === "current" || (state === "waiting" && targetLevel === level))
-    return `${possible}, with no deadline`;
   return `${possible}, until the upgrade is finalized`;
 }

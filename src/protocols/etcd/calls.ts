@@ -5,7 +5,7 @@ import { Traffic } from "../../rpc/traffic.ts";
 import { CallCounts } from "../../service/call-counts.ts";
 import { ownSource } from "../../service/caller.ts";
 import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
-import { minSupportedLevel } from "../../wire/feature-level.ts";
+import { minClusterLevel } from "../../wire/feature-level.ts";
 import { clusterLogin, type Login } from "../../wire/users/login.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
@@ -96,7 +96,7 @@ export class Calls implements CallOwner {
     }: RunningCall,
   ): Login | undefined | Promise<Login | undefined> {
     if (method.isPublic === true && (token === undefined || method.checksToken !== true)) return undefined;
-    if (db.featureLevel >= minSupportedLevel) return this.#logins.loginOf(token, client);
+    if (db.featureLevel >= minClusterLevel) return this.#logins.loginOf(token, client);
     // A member that has just started has not applied its log yet, and may know no users.
     return db
       .catchUp({ source: ownSource, login: clusterLogin, timeoutMs: levelMsMax, isGone: false })

@@ -25,7 +25,7 @@ export type AdminHandlers = {
 };
 
 export interface DispatcherOptions {
-  readonly services: Pick<MemberServices, "authorizer" | "status" | "upgrades">;
+  readonly services: Pick<MemberServices, "authorizer" | "status">;
   readonly forwarder: Forwarder;
   readonly replies: Replies;
   readonly handlers: AdminHandlers;
@@ -50,10 +50,8 @@ export function dispatchCall(
   const caller = new AdminCaller<unknown>(replies, replyTo, head, reader.remaining);
   const levelRefusal = call.level === undefined ? undefined : refusalOfLevel(call.level);
   const isElsewhere = call.route !== "local" && !status.isLeading;
-  const isKnownToLeader =
-    levelRefusal === undefined && services.upgrades.leaderLevel >= (call.leaderLevel ?? 0);
   const isForwarded =
-    isElsewhere && (head.options & mayForward) !== 0 && forwarder.knowsLeader && isKnownToLeader;
+    isElsewhere && (head.options & mayForward) !== 0 && forwarder.knowsLeader && levelRefusal === undefined;
   if (!isForwarded && call.needsUsers && authorizer.isJoining)
     return caller.failed({
       status: "ErrWrongLeader",

@@ -19,7 +19,7 @@ import type { LogOwner } from "../../raftlog/log-options.ts";
 import { Persister } from "../../raftlog/persister.ts";
 import { featureLevelCommand } from "../../wire/command.ts";
 import type { FeatureLevel } from "../../wire/feature-level.ts";
-import { checkFeatureLevel, minSupportedLevel, supportedLevel } from "../../wire/feature-level.ts";
+import { checkFeatureLevel, minClusterLevel, supportedLevel } from "../../wire/feature-level.ts";
 import { BootList } from "../boots/boot-list.ts";
 import { BootStore } from "../boots/boot-store.ts";
 import { decodeMembers, encodeMembers, type Members } from "../members/members.ts";
@@ -348,7 +348,7 @@ export const restoredEntry: Applied = { index: 1, term: 1 };
  * recovery or a standby's first copy must not finalize an upgrade, so it adds no level that needs finalization.
  */
 export function foundingLevel({ members: { list }, origin }: Identity): FeatureLevel {
-  const levelMax = origin === undefined ? Infinity : Math.max(origin.level, minSupportedLevel);
+  const levelMax = origin === undefined ? Infinity : Math.max(origin.level, minClusterLevel);
   return list.length === 0 ? 1 : Math.min(levelMax, ...list.map(({ level = 1 }) => level));
 }
 

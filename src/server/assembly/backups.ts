@@ -25,7 +25,7 @@ import { newId } from "../../replica/datadir/ids.ts";
 import { ownSource } from "../../service/caller.ts";
 import { openLocalSnapshot } from "../../service/local-snapshot.ts";
 import type { MemberServices } from "../../service/services.ts";
-import { minSupportedLevel } from "../../wire/feature-level.ts";
+import { minClusterLevel } from "../../wire/feature-level.ts";
 import { clusterLogin } from "../../wire/users/login.ts";
 import type { KVServer } from "../kv-server.ts";
 
@@ -87,7 +87,7 @@ export function startBackups(server: KVServer, options: BackupOptions): void {
     random: () => env.random32() / 2 ** 32,
     member() {
       const { changes, status, nodeId } = services.member ?? {};
-      if (changes?.cluster === undefined || changes.mark.level < minSupportedLevel) return undefined;
+      if (changes?.cluster === undefined || changes.mark.level < minClusterLevel) return undefined;
       return {
         ...changes.cluster,
         revision: changes.revision,

@@ -16,6 +16,7 @@ import {
 } from "../../replica/members/profile.ts";
 import { reservationFor, withClaim } from "../../replica/members/reservation.ts";
 import { membersMax } from "../../replica/replica-limits.ts";
+import { minSupportedLevel, minSupportedRelease } from "../../wire/feature-level.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import type { MemberCaller, MemberRefusal } from "./member-caller.ts";
 import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
@@ -121,6 +122,12 @@ export class Joins {
       const text = `the cluster has level ${level}, and this server supports levels up to ${supported}; upgrade this server`;
       return { status: "ErrLevel", text };
     }
+    // The members would refuse this server's hellos, so it would stay a learner that never catches up.
+    if (supported < minSupportedLevel)
+      return {
+        status: "ErrLevel",
+        text: `this server is too old; upgrade it to ${minSupportedRelease} or later`,
+      };
     const progress = progressOfMembers(this.#context);
     const member = progress.find((each) => each.nodeId === nodeId);
     if (member !== undefined) return this.#whyNotMoved(member, profile);

@@ -11,7 +11,7 @@ import { inDialect, KvraftError } from "../../lib/error.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { printableQuote } from "../../rpc/printable.ts";
-import { minSupportedLevel } from "../../wire/feature-level.ts";
+import { minClusterLevel } from "../../wire/feature-level.ts";
 import type { EventKind } from "../../wire/history/event.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../wire/history/watch-messages.ts";
 import { senderText, type WatchHolder } from "../../wire/reports/activity-report.ts";
@@ -589,7 +589,7 @@ export class Watches implements HistoryListener {
   ): Ending | undefined {
     const { start, end } = selection.range;
     const { machine, config } = this.#replica;
-    if (machine.featureLevel < minSupportedLevel)
+    if (machine.featureLevel < minClusterLevel)
       return { status: "ErrLevel", text: "This node has not applied its log yet; try again" };
     if (this.#replica.servedRole.role === "fenced") return roleRefusalOf(this.#replica.servedRole);
     if (this.isStranded) return stranded;

@@ -60,7 +60,7 @@ export function detachmentId(epoch: number): string {
 
 /**
  * The id by which a primary's withdrawn ids record that its forced promotion, which began `epoch`, was a failover and no
- * drill. It is no part of the note, because 0.15.0 would not recognize a note with another checksum.
+ * drill. It is no part of the note, because the stored notes have a checksum without it.
  */
 export function failoverId(epoch: number): string {
   return `fa110fe4${digest(`${epoch}`)}`;

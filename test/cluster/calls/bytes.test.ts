@@ -87,7 +87,7 @@ test("each call and its answer have the recorded bytes", async () => {
     logTailEntries: 1,
     logTailBytes: 1,
   };
-  first.level = 8;
+  first.level = 9;
   first.start({ limits });
   const client = world.client();
   const record = (title: string, number: number, run: () => Promise<unknown>, ...rest) =>
@@ -104,7 +104,7 @@ test("each call and its answer have the recorded bytes", async () => {
   await record("status", method.status, () => client.status());
   await record("scrub", method.scrub, () => client.scrub());
   await record("formCluster", method.formCluster, () => client.allowFormation());
-  await record("finalizeUpgrade", method.finalizeUpgrade, () => client.finalizeUpgrade(8));
+  await record("finalizeUpgrade", method.finalizeUpgrade, () => client.finalizeUpgrade(9));
   await record("members", method.members, () => client.members());
   await record("revisionBefore", method.revisionBefore, () => client.revisionBefore(0));
   await record(
@@ -139,7 +139,7 @@ test("each call and its answer have the recorded bytes", async () => {
     "openSnapshot",
     method.openSnapshot,
     save,
-    /(?<=-> 0101)....(?=02)|(?<=-> 0101....02).*(?=08$)/g,
+    /(?<=-> 0101)....(?=02)|(?<=-> 0101....02).*(?=09$)/g,
   );
   await record("readSnapshot", method.readSnapshot, save, /(?<=-> 00).+/);
   await record("readSnapshot, last", method.readSnapshot, save, /(?<=-> 0100).{10}$/, (sent) =>
@@ -148,7 +148,7 @@ test("each call and its answer have the recorded bytes", async () => {
 
   for (let count = 0; count < 60; count++) await world.wait(client.put(`key ${count}`, "x".repeat(1000)));
   const second = world.add();
-  second.level = 8;
+  second.level = 9;
   const idOf = (machine) => machine.server.services.member?.nodeId;
   await tap.record("join", method.join, async () => {
     second.join(first);
@@ -156,7 +156,7 @@ test("each call and its answer have the recorded bytes", async () => {
     await world.until(isInstalled, "the learner has the state");
     tap.name(idOf(second), "second");
   });
-  tap.add("openSnapshot of a member", method.openSnapshot, /(?<=-> 0104).+(?=08..$)/);
+  tap.add("openSnapshot of a member", method.openSnapshot, /(?<=-> 0104).+(?=09..$)/);
   tap.add("readSnapshot of a member", method.readSnapshot, /(?<=-> 00).+/);
   await world.run(1000);
   await record("activity", method.activity, () => client.activity());
@@ -172,7 +172,7 @@ test("each call and its answer have the recorded bytes", async () => {
   await record("transferLeader", method.transferLeader, () => client.transferLeadership(nodeId));
 
   const third = world.add();
-  third.level = 8;
+  third.level = 9;
   const rejoin = { perDay: 3 };
   await tap.record("join with rejoin", method.join, async () => {
     third.start({ me: 0, servers: [third.address, first.address], rejoin }, first.address);
@@ -180,11 +180,11 @@ test("each call and its answer have the recorded bytes", async () => {
     tap.name(idOf(third), "third");
   });
   await world.run(1000);
-  const asker = `${idOf(third)}08${hexOfText("sim:7003")}0008000000${idOf(third)}0300`;
+  const asker = `${idOf(third)}08${hexOfText("sim:7003")}0009000000${idOf(third)}0300`;
   await tap.record("permit", method.approval, () => ask(method.approval, asker));
 
   const site = world.add();
-  site.level = 8;
+  site.level = 9;
   const standby = { of: "kvraft://sim:7001", kind: "kvraft", servers: [first.address] };
   const operator = new KVClient(clientEndsOf([site.address], world), { env: world });
   const is = (type: string) => (sent: string) => sent.startsWith(type);
@@ -196,7 +196,7 @@ test("each call and its answer have the recorded bytes", async () => {
       await world.wait(operator.get("app/a", { timeoutMs: 15_000 }));
       tap.name(site.server!.services.member!.clusterId, "standby");
     },
-    /^([89a-f].)*..|(?<=-> <cluster>0801).*/g,
+    /^([89a-f].)*..|(?<=-> <cluster>0901).*/g,
   );
   const { standby: control } = operator;
   await record("standby, plan", method.standby, () => control.plan(), undefined, is("00"));

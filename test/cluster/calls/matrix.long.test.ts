@@ -5,7 +5,7 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { encodeRequestHead, isForwarded, isStale, mayForward } from "../../../src/rpc/request.ts";
 import { Node } from "../../../src/server/node.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
-import { minSupportedLevel, supportedLevel } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel, minSupportedLevel, supportedLevel } from "../../../src/wire/feature-level.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { UsersStage } from "../access/users-stage.ts";
 import { expectRecorded, hexOfText, jsonIn, partsOf } from "./recorded.ts";
@@ -16,8 +16,8 @@ import { expectRecorded, hexOfText, jsonIn, partsOf } from "./recorded.ts";
 const text = (value: string) => `${value.length.toString(16).padStart(2, "0")}${hexOfText(value)}`;
 const stranger = "00000000000000aa";
 /** No cluster admits a server without an address. */
-const join = `${stranger}${text("")}${text("")}0800${text("")}`;
-const rejoin = `${stranger}${text("sim:9")}${text("")}0800${text("")}${text("")}${noId}0100`;
+const join = `${stranger}${text("")}${text("")}0900${text("")}`;
+const rejoin = `${stranger}${text("sim:9")}${text("")}0900${text("")}${text("")}${noId}0100`;
 
 /** The name, the method, the arguments, and options of the head. None changes the cluster. */
 const requests: [string, number, string, number?][] = [
@@ -193,8 +193,8 @@ class Matrix {
 
 async function withUsers(level: number): Promise<UsersStage> {
   const stage = new UsersStage(4);
-  for (const machine of stage.world.machines) machine.level = level;
-  await stage.start();
+  for (const machine of stage.world.machines) machine.level = Math.max(level, minSupportedLevel);
+  await stage.start(level < minSupportedLevel ? { levelMax: level } : {});
   await stage.add("ann");
   await stage.world.run(500);
   return stage;
@@ -207,9 +207,9 @@ test("each call has the recorded outcome, for each sender and each state of the 
   await matrix.add("a server that waits for its cluster", unformed.machines[0]!);
   await unformed.stop();
 
-  const older = await withUsers(minSupportedLevel);
-  await matrix.add(`the leader at level ${minSupportedLevel}`, older.world.leader!);
-  await matrix.add(`a follower at level ${minSupportedLevel}`, older.follower);
+  const older = await withUsers(minClusterLevel);
+  await matrix.add(`the leader at level ${minClusterLevel}`, older.world.leader!);
+  await matrix.add(`a follower at level ${minClusterLevel}`, older.follower);
   await older.world.stop();
 
   const stage = await withUsers(supportedLevel);

@@ -2,7 +2,7 @@
 // library and on the command line.
 import { describe, expect, test } from "bun:test";
 import { compare, operations } from "../../../src/client/kv-client.ts";
-import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel } from "../../../src/wire/feature-level.ts";
 import { World } from "../../support/simulated/world.ts";
 import { shellOf } from "./shell.ts";
 import { errorOf, onStage } from "./stage.ts";
@@ -152,7 +152,7 @@ describe("the command line", () => {
 
 test("below level 9, the new forms fail with ErrLevel, and conditions still pay for values", async () => {
   const world = new World(1, 1);
-  for (const machine of world.machines) machine.start({ levelMax: minSupportedLevel });
+  for (const machine of world.machines) machine.start({ levelMax: minClusterLevel });
   const client = world.client();
   const run = async () => {
     const revision = await client.put("a", "5");

@@ -7,7 +7,7 @@ import { mayForward } from "../../../src/rpc/request.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import {
   firstReleaseOf,
-  minSupportedLevel,
+  minClusterLevel,
   supportedLevel,
   testLevel,
 } from "../../../src/wire/feature-level.ts";
@@ -171,6 +171,21 @@ test("the removal of the last member that was not upgraded begins the wait", asy
   await stage.expectFinalizedAfter(waitMs - 500);
 });
 
+test("two levels behind, the wait does not run while a member supports only the next level", async () => {
+  const stage = new Stage(3);
+  for (const machine of stage.machines) machine.start({ levelMax: supportedLevel - 1 });
+  await stage.until(() => stage.leader !== undefined, "a leader");
+  const old = stage.machines[2]!;
+  const { nodeId } = old.server!.services.member!;
+  for (const machine of stage.machines)
+    await stage.restart(machine, machine === old ? supportedLevel : testLevel, { levelMax: testLevel });
+  await stage.run(waitMs + 3_000);
+  expect(await stage.status()).toMatchObject({ state: "mixed", level: supportedLevel - 1 });
+  await old.stop();
+  expect(await stage.ask((client) => client.changeMembers({ remove: [nodeId] }))).toBeUndefined();
+  await stage.expectFinalizedAfter(waitMs - 500);
+});
+
 test("with never, only the call finalizes, also through a follower, and it can be repeated", async () => {
   const stage = await Stage.upgraded(after(0), after(0), after("never"));
   await stage.run(waitMs);
@@ -193,7 +208,7 @@ test("the call is refused while a member is old or away, or levelMax holds the l
   const direct = new KVClient(clientEndsOf([follower.address], stage), { env: stage });
   expect(await stage.rejectionOf(direct.finalizeUpgrade(testLevel))).toMatchObject({
     code: "ErrLevel",
-    message: expect.stringContaining(`its leader supports only level ${supportedLevel}`),
+    message: expect.stringContaining("upgrade the members that are too old"),
   });
   await stage.wait(direct.close());
   for (const machine of stage.machines) await stage.restart(machine, testLevel, { levelMax: supportedLevel });
@@ -232,6 +247,6 @@ test("a restored cluster rises at once to the last level that does not wait, and
   stage.start();
   await stage.until(() => stage.leader !== undefined, "a leader");
   await stage.run(300);
-  expect(await stage.status()).toMatchObject({ state: "waiting", level: minSupportedLevel });
+  expect(await stage.status()).toMatchObject({ state: "waiting", level: minClusterLevel });
   await stage.expectFinalizedAfter(waitMs - 1_000);
 });

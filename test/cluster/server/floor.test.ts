@@ -1,8 +1,9 @@
 /**
- * The data of a release below the floor opens whole, and its cluster rises to `minSupportedLevel` before it serves. Members
+ * The data of a release below the floor opens whole, and its cluster rises to `minClusterLevel` before it serves. Members
  * and clients of such a release are refused.
  */
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { judgeCluster } from "../../../src/api/cluster-health.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -13,7 +14,7 @@ import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { featureLevelCommand } from "../../../src/wire/command.ts";
-import { minSupportedLevel, minSupportedRelease } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel, minSupportedLevel, minSupportedRelease } from "../../../src/wire/feature-level.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import { bytesOf, commandOf, grant, head, leaseId, put } from "../../support/state/timed-replica.ts";
 import { RawClient } from "../service/raw-client.ts";
@@ -48,10 +49,10 @@ function writeOldData(world: World, level: number, commands: readonly Bytes[]): 
   }
 }
 
-/** Waits for a leader, which must have reached the floor at the moment at which it begins to serve. */
+/** Waits for a leader, which must have reached the lowest level at the moment at which it begins to serve. */
 async function awaitLeader(world: World): Promise<void> {
   await world.until(() => world.leader !== undefined, "a leader");
-  expect(world.leader!.server!.services.member!.db.featureLevel).toBe(minSupportedLevel);
+  expect(world.leader!.server!.services.member!.db.featureLevel).toBe(minClusterLevel);
 }
 
 test("unapplied log entries that cross levels are each applied at their own level", async () => {
@@ -80,7 +81,7 @@ test("unapplied log entries that cross levels are each applied at their own leve
   }
 });
 
-test("three members at level 4 rise to the floor and serve, although one never returns", async () => {
+test("three members at level 4 rise to the lowest level and serve, although one never returns", async () => {
   const world = new World(3);
   writeOldData(world, 4, [featureLevelCommand(4), plainPut("old", "1")]);
   const [first, second, absent] = world.machines as [Machine, Machine, Machine];
@@ -120,6 +121,22 @@ test("a hello below the floor is refused, also while the stored level is as low"
   await world.stop();
 });
 
+test("a server below the floor cannot join, although it supports the cluster's level", async () => {
+  const world = new World(1);
+  const [first] = world.machines as [Machine];
+  first.start({ levelMax: minClusterLevel });
+  await awaitLeader(world);
+  const raw = new RawClient(world, first);
+  const join = { nodeId: "2".repeat(16), address: "sim:7002", level: minClusterLevel };
+  const reply = raw.call(method.join, 5000, (body) => adminCalls.join.request.write(body, join));
+  await world.until(() => reply.status !== undefined, "a reply");
+  expect([reply.status, reply.text]).toEqual([
+    "ErrLevel",
+    expect.stringContaining(`too old; upgrade it to ${minSupportedRelease} or later`),
+  ]);
+  await world.stop();
+});
+
 test("a client whose hello names no level is refused its requests for keys", async () => {
   const world = new World(1);
   world.start();
@@ -133,15 +150,15 @@ test("a client whose hello names no level is refused its requests for keys", asy
   await world.stop();
 });
 
-test("levelMax below the floor is refused", () => {
+test("levelMax may be below the floor, but not below the lowest level", () => {
   const parse = (levelMax: number) => () =>
     parseServerConfig(`servers: ["a:1"]\ndataDir: data\nlevelMax: ${levelMax}`, "a.yml");
-  expect(parse(minSupportedLevel - 1)).toThrow(`levelMax: found ${minSupportedLevel - 1}`);
-  expect(parse(minSupportedLevel)).not.toThrow();
+  expect(parse(minClusterLevel - 1)).toThrow(`levelMax: found ${minClusterLevel - 1}`);
+  expect(parse(minClusterLevel)).not.toThrow();
 });
 
 test.each([
-  ["0.14.0", ["VersionUnsupported"]],
+  ["0.15.0", ["VersionUnsupported"]],
   [undefined, ["VersionUnsupported"]],
   [minSupportedRelease, []],
 ])("a member whose status has the version %p has the conditions %p", (version, codes) => {

@@ -7,7 +7,7 @@ import {
   type PurgedMember,
   type PurgeReport,
 } from "../../../src/client/kv-client.ts";
-import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel } from "../../../src/wire/feature-level.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 
 const secret = "hunter2-5f1c0b7e9a3d";
@@ -246,7 +246,7 @@ test("a client that reaches only one member follows the purge of all", async () 
 
 test("before the upgrade is finalized, a purge is refused and compacts nothing", async () => {
   const world = new World(1);
-  world.machines[0]!.start({ levelMax: minSupportedLevel });
+  world.machines[0]!.start({ levelMax: minClusterLevel });
   const client = world.client();
   for (const value of ["1", "2"]) await world.wait(client.put("a", value));
   expect(await world.rejectionOf(client.purge())).toMatchObject({ code: "ErrLevel", outcome: "refused" });

@@ -2,14 +2,14 @@ import { expect, test } from "bun:test";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { serverSettings } from "../../../src/config/settings.ts";
 import { upgradeReportOf } from "../../../src/server/upgrade-report.ts";
-import { minSupportedLevel, minSupportedRelease } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel, minSupportedRelease } from "../../../src/wire/feature-level.ts";
 
 const newSettingsOf = (lines: string) => reportOf(lines).newSettings;
 
 function reportOf(lines: string) {
   const { config } = parseServerConfig(`servers: ["a:1"]\ndataDir: /no/such/directory\n${lines}`, "a.yml");
-  const replica = { machine: { featureLevel: minSupportedLevel }, levelRaiser: { waitedMs: 0 } };
-  return upgradeReportOf({ config, level: minSupportedLevel, version: "99.0.0", ...replica });
+  const replica = { machine: { featureLevel: minClusterLevel }, levelRaiser: { waitedMs: 0 } };
+  return upgradeReportOf({ config, level: minClusterLevel, version: "99.0.0", ...replica });
 }
 
 /** Lets a setting count as one that `version` has added. */
@@ -28,17 +28,6 @@ test("a member names exactly the given settings that the oldest release of its l
   for (const section of ["{}", "{endpoint: http://b:4317}"])
     expect(newSettingsOf(`tracing: ${section}`)).toEqual(["tracing"]);
   expect(newSettingsOf("backup: {to: backups}")).toEqual([]);
-});
-
-test("the manual's rollback to 0.15.0 removes each setting that 0.16.0 has added", async () => {
-  const [step] = /^\d\. Remove `secure`.*?from each configuration/m.exec(
-    await Bun.file("docs/reference/upgrades.md").text(),
-  );
-  const addedIn = (rows, prefix = "") =>
-    Object.entries(rows).flatMap(([key, { since, keys = {} }]) =>
-      since === "0.16.0" ? prefix + key : addedIn(keys, `${prefix}${key}.`),
-    );
-  expect(step.match(/(?<=`)[\w.]+(?=`)/g).sort()).toEqual(addedIn(serverSettings).sort());
 });
 
 test("a site that logs in with the cluster key needs a URL before a rollback", () => {

@@ -12,7 +12,7 @@ import type { Watcher, WatchSink } from "../../../src/service/watch/watcher.ts";
 import { Watches } from "../../../src/service/watch/watches.ts";
 import { compactCommand, encodeCommand, featureLevelCommand } from "../../../src/wire/command.ts";
 import { nobody } from "../../../src/wire/command-head.ts";
-import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel } from "../../../src/wire/feature-level.ts";
 import type { EventPage } from "../../../src/wire/history/watch-messages.ts";
 import type { TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { repetitions } from "../../support/repetitions.ts";
@@ -68,7 +68,7 @@ class Scene {
   );
 
   constructor() {
-    this.apply(featureLevelCommand(minSupportedLevel));
+    this.apply(featureLevelCommand(minClusterLevel));
   }
 
   apply(command: Bytes): void {

@@ -161,7 +161,7 @@ test("empty volumes form no cluster: rejoin is the default, and the only hook sy
   expect(await templateOf(everything)).toBe(text);
 });
 
-test("by default the pods are secure, under the Services' names, and the previous release runs in them, but not 0.15.0", async () => {
+test("by default the pods are secure, under the Services' names, and the previous release runs in them", async () => {
   const objects = await renderChart({ image, config: { certificateHosts: ["kv.example.org"] } });
   expect(configIn(objects).certificateHosts).toEqual(
     expect.arrayContaining(["http.kvraft.svc", "members.kvraft.svc.cluster.local", "kv.example.org"]),
@@ -177,10 +177,6 @@ test("by default the pods are secure, under the Services' names, and the previou
   const check = (program) => run([program, "server", "--check-config", "kvraft.yml", "--me", "0"], { cwd });
   for (const program of [binary, await programOf(previousRelease)])
     expect(await check(program)).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
-  expect(await check(await programOf("0.15.0"))).toMatchObject({
-    status: 2,
-    stderr: expect.stringContaining("secure"),
-  });
 });
 
 test("a change of the configuration restarts the pods", async () => {

@@ -8,11 +8,11 @@ import { isLanding } from "../../support/repetitions.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { etcdRelease, release35 } from "./etcd-snapshots.ts";
 import { etcdTool, goProgram } from "./programs.ts";
-import { programOf, released } from "./release-programs.ts";
+import { programOf, released, retiredRelease } from "./release-programs.ts";
 
 async function installForLanding() {
   for (const name of ["etcd", "etcdctl", "twin", "h2spec"]) await goProgram(name);
-  for (const version of Object.keys(released)) await programOf(version);
+  for (const version of [retiredRelease, ...Object.keys(released)]) await programOf(version);
 }
 
 async function installAll() {
@@ -20,7 +20,7 @@ async function installAll() {
   for (const name of goPrograms) await goProgram(name);
   for (const name of ["etcdutl", "common"]) await etcdTool(name);
   await etcdRelease(release35);
-  for (const version of Object.keys(released)) await programOf(version);
+  for (const version of [retiredRelease, ...Object.keys(released)]) await programOf(version);
   // This leaves nfpm in Go's build cache.
   await buildArtifacts("packages", ["/bin/true"]);
 }

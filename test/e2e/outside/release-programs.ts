@@ -1,4 +1,4 @@
-/** The programs of the earlier releases that work together with this one. Each is built once from its commit, with today's Bun and dependencies. */
+/** The programs of earlier releases. Each is built once from its commit, with today's Bun and dependencies. */
 import { copyFileSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { needClone } from "../../support/checkout.ts";
@@ -7,10 +7,17 @@ import { temporaryDirectory } from "../../support/processes/processes.ts";
 
 const root = join(import.meta.dir, "../../..");
 
+/** The releases that work together with this one. */
 export const released: Readonly<Record<string, { commit: string; level: number }>> = {
-  "0.15.0": { commit: "14a069d9f8baed37eee5af5cb25ab4d0abec1682", level: 8 },
   "0.16.0": { commit: "c7413aa0247330a973bea7127b9183cca3123173", level: 9 },
 };
+
+/** The last release below the floor. This build refuses its members and clients, and opens its data. */
+export const retiredRelease = "0.15.0";
+const retiredCommit = "14a069d9f8baed37eee5af5cb25ab4d0abec1682";
+
+const knownCommit = (version: string) =>
+  version === retiredRelease ? retiredCommit : released[version]!.commit;
 
 /** A hash of what a release is built from besides its commit: the dependencies, Bun among them, and this file. */
 const buildInputs = Bun.hash(
@@ -25,7 +32,7 @@ async function installBun(): Promise<string> {
 
 /** Returns the path of a script that runs the release. Beside it lie `etcd`, which runs it under that name, and `main.js`. */
 export async function programOf(version: string): Promise<string> {
-  const { commit } = released[version]!;
+  const commit = knownCommit(version);
   const bun = await installBun();
   const directory = await installOnce(`kvraft-${commit}-${buildInputs}`, async (directory) => {
     await build(version, join(directory, "bin/main.js"));
@@ -40,7 +47,7 @@ export async function programOf(version: string): Promise<string> {
 
 /** Returns the commit of a release. Throws if git does not have it here. */
 export function commitOf(version: string): string {
-  const { commit } = released[version]!;
+  const commit = knownCommit(version);
   needClone(`read kvraft ${version} from git's history`);
   const git = (...words: string[]) => Bun.spawnSync(["git", "-C", root, ...words]);
   if (git("cat-file", "-e", commit).success) return commit;

@@ -13,7 +13,7 @@ import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
 import { makeNetwork, Site } from "./pods/site.ts";
 import { background, outputOf } from "./programs.ts";
-import { commitOf, programOf, released } from "./release-programs.ts";
+import { commitOf, previousRelease, programOf } from "./release-programs.ts";
 
 // Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -23,7 +23,7 @@ afterAll(cleanUp);
 const ops = join(import.meta.dir, "../../../ops/kubernetes");
 const plainFile = readFileSync(join(ops, "kvraft.yml"), "utf8");
 const image = /image: (.*)/.exec(plainFile)[1];
-/** The last release whose clusters are open, so that an upgrade must choose `secure`. */
+/** The last release whose clusters are open, so that an upgrade must choose `secure`. It is upgraded through 0.16.0. */
 const openRelease = "0.15.0";
 const imageOf = (release) => image.replace(/:.*/, `:${release}`);
 const names = ["kvraft-0", "kvraft-1", "kvraft-2"];
@@ -45,7 +45,8 @@ beforeAll(async () => {
     "--leader-elect=false",
   );
   images = { [image]: makeImage() };
-  for (const release of Object.keys(released)) images[imageOf(release)] = makeImage(await programOf(release));
+  for (const release of [openRelease, previousRelease])
+    images[imageOf(release)] = makeImage(await programOf(release));
 }, 900_000);
 
 test.skipIf(network === undefined)(
@@ -133,17 +134,19 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     site.startWriter();
   });
 
-  test("the new image and the manual's variable upgrade them under load", async () => {
+  test("the manual's variable and the image of each later release upgrade them under load", async () => {
     const ids = idsOf(await settled());
     const [variable] = /\{name: KVRAFT_SECURE.*?\}/.exec(
       readFileSync("docs/reference/deployment.md", "utf8"),
     );
-    await kubectl(
-      "apply -f -",
-      oldFile.replace(/image: .*/, `image: ${image}`).replace(/env:\n( +)/, `$&- ${variable}\n$1`),
-    );
-    expect(idsOf(await settled())).toEqual(ids);
-    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).not.toContain(openRelease);
+    for (const next of [imageOf(previousRelease), image]) {
+      await kubectl(
+        "apply -f -",
+        oldFile.replace(/image: .*/, `image: ${next}`).replace(/env:\n( +)/, `$&- ${variable}\n$1`),
+      );
+      expect(idsOf(await settled())).toEqual(ids);
+      expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain(next.split(":").at(-1));
+    }
   });
 
   test("Helm takes the cluster over as the manual says, but changes nothing until secure is chosen", async () => {
@@ -407,9 +410,12 @@ describe.skipIf(network === undefined || !isThorough)(
       };
       site.startWriter({ tls, user: "root", password: "long-and-secret" });
       await expect(upgrade({ replicas: 3 })).rejects.toThrow("add --set secure=false");
-      await upgrade({ replicas: 3, secure: false });
+      await site.helm(`upgrade safe ${await chartOf(previousRelease)} --reuse-values`, { secure: false });
+      await site.settled(1);
+      expect(await site.command("version")).toContain(previousRelease);
+      await upgrade({ replicas: 3 });
       await site.settled();
-      expect(await site.command("version")).not.toContain(openRelease);
+      expect(await site.command("version")).toContain(image.split(":").at(-1));
     });
 
     test("an upgrade cures a shrink that was interrupted after its hook", async () => {

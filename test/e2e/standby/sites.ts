@@ -8,7 +8,7 @@ import type { StandbyStatus } from "../../../src/api/status.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel } from "../../../src/wire/feature-level.ts";
 import { Cluster, type ClusterOptions } from "../../support/processes/cluster.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { hangMs } from "../../support/wait.ts";
@@ -159,7 +159,7 @@ export class Sites {
     startAll(this.source);
     const [atSource, atStandby] = [this.source.client(patient), this.standby.client(patient)];
     await this.source.awaitStatus("its level", (nodes) =>
-      nodes.every(({ level }) => level >= minSupportedLevel),
+      nodes.every(({ level }) => level >= minClusterLevel),
     );
     await fill(atSource);
     startAll(this.standby);

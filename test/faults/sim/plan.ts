@@ -294,6 +294,8 @@ export interface MachinePlan {
   readonly coldReadMs?: number;
   /** The highest level that its first build supports; absent when all machines support the same. */
   readonly level?: number;
+  /** The setting `levelMax`. */
+  readonly levelMax?: number;
 }
 
 export interface ClientPlan {

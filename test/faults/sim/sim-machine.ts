@@ -257,6 +257,7 @@ export class SimMachine {
       this.startedLevel = level;
       const config = {
         ...this.#config(),
+        ...(this.plan.levelMax && { levelMax: this.plan.levelMax }),
         membership: {
           ...(isByUrl && { peerUrls: [this.peerUrl] }),
           ...(startsMs && { formation: "majority" }),

@@ -186,7 +186,7 @@ describe("status", () => {
     const world = new World();
     const followers = [{ nodeId: "b", lag: 4 }, { nodeId: "c" }];
     world.client.nodes = [
-      { ...leader, firstIndex: 17, lastIndex: 121, snapshotIndex: 99, followers, version: "0.15.0" },
+      { ...leader, firstIndex: 17, lastIndex: 121, snapshotIndex: 99, followers, version: "0.16.0" },
       { ...follower, nodeId: "b" },
       gone,
     ];
@@ -197,7 +197,7 @@ describe("status", () => {
     expect(out).toBe(
       [
         "ADDRESS         ROLE         TERM  COMMIT  APPLIED  LAG  LOG     VERSION",
-        "127.0.0.1:5001  leader       3     120     119      -    1.5MiB  0.15.0",
+        "127.0.0.1:5001  leader       3     120     119      -    1.5MiB  0.16.0",
         "127.0.0.1:5002  follower     3     120     119      4    1.5MiB  -",
         "127.0.0.1:5003  unreachable  -     -       -        -    -       -",
         "",

@@ -15,15 +15,15 @@ describe("member list", () => {
   test("is a table", async () => {
     const world = worldWithLearner(1200);
     const answers = (nodeId, version) => ({ address: "", reachable: true, nodeId, version });
-    world.client.nodes = [answers("00000000000000a1", "0.15.0"), answers("00000000000000a2", undefined)];
+    world.client.nodes = [answers("00000000000000a1", "0.16.0"), answers("00000000000000a2", undefined)];
     const { members } = JSON.parse((await world.run("member", "list", "-o", "json")).out);
-    expect(members.map(({ version }) => version)).toEqual(["0.15.0", undefined, undefined, undefined]);
+    expect(members.map(({ version }) => version)).toEqual(["0.16.0", undefined, undefined, undefined]);
     world.stdout.isTerminal = true;
     expect(await world.run("member", "list")).toEqual({
       status: 0,
       out: [
         "ID                ADDRESS         ROLE     MATCH  LAG   VERSION",
-        "00000000000000a1  127.0.0.1:5001  voter    5000   0     0.15.0",
+        "00000000000000a1  127.0.0.1:5001  voter    5000   0     0.16.0",
         "00000000000000a2  127.0.0.1:5002  voter    5000   0     -",
         "00000000000000a3  127.0.0.1:5003  voter    5000   0     -",
         "00000000000000a4  127.0.0.1:5004  learner  3800   1200  -",

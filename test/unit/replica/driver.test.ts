@@ -3,7 +3,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, emptyBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { featureLevelCommand } from "../../../src/wire/command.ts";
-import { minSupportedLevel } from "../../../src/wire/feature-level.ts";
+import { minClusterLevel } from "../../../src/wire/feature-level.ts";
 import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { Bench, ids, own, peer, put } from "./driver-bench.ts";
 
@@ -29,7 +29,7 @@ test("a leader is not ready before it has applied its first entry, and has the l
   bench.run(20);
   expect([bench.driver.hasTakenOver, bench.driver.isReady]).toEqual([false, false]);
   expect(commit()).toEqual([true, false]);
-  bench.driver.propose(featureLevelCommand(minSupportedLevel));
+  bench.driver.propose(featureLevelCommand(minClusterLevel));
   expect(commit()).toEqual([true, true]);
 });
 

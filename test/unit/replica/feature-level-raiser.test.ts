@@ -30,6 +30,7 @@ class Leader {
   readonly machine = { featureLevel: 8 };
   isReady = true;
   isBusy = false;
+  resetCount = 0;
   roles: readonly MemberRole[] = ["voter", "voter", "learner"];
   readonly level: FeatureLevelRaiser;
 
@@ -61,7 +62,7 @@ class Leader {
         accepted: { levelOf: (nodeId) => this.supported.get(nodeId) },
         log: (_, line) => void this.lines.push(line),
       },
-      { waitedMs: 0, tick() {}, reset() {} },
+      { waitedMs: 0, tick() {}, reset: () => void this.resetCount++ },
     );
   }
 
@@ -180,4 +181,12 @@ test("below the floor, the leader proposes the floor once, although the other me
   leader.isReady = true;
   for (let times = 0; times < 3; times++) leader.level.tick();
   expect(leader.proposed).toEqual([8]);
+});
+
+test("a standby that supports the next level, but not the leader's, begins the wait anew", () => {
+  const leader = new Leader();
+  leader.level.noticeStandby(10);
+  expect(leader.resetCount).toBe(0);
+  leader.level.noticeStandby(9);
+  expect(leader.resetCount).toBe(1);
 });

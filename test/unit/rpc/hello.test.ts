@@ -94,10 +94,9 @@ test("the example with a boot id and servers is encoded and decoded as documente
   expect(decodeHelloReply(new ByteReader(replyBytes(told)))).toEqual(told);
 });
 
-test("the answer to a hello may say that the server replaces held attempts", () => {
-  const newer = { ...reply, replacesAttempts: true };
-  expect(toHex(replyBytes(newer))).toBe(`${toHex(replyBytes(reply))}0e0131`);
-  expect(decodeHelloReply(new ByteReader(replyBytes(newer)))).toEqual(newer);
+test("the field 14 in an answer of 0.16.0 is skipped", () => {
+  const bytes = Buffer.from(`${toHex(replyBytes(reply))}0e0131`, "hex");
+  expect(decodeHelloReply(new ByteReader(bytes))).toEqual(reply);
 });
 
 test("an invalid boot id is read as an empty one", () => {

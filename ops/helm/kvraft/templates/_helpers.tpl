@@ -114,8 +114,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- if or .Values.serviceMonitor.enabled (eq .Values.auth.clientCertificates "required") }}true{{ end -}}
 {{- end }}
 
-{{/* The servers' configuration. With secure=false, it has no setting that 0.15.0 refuses, so the image can be
-rolled back. That release would ignore KVRAFT_SECURE=true and serve everybody, so true is in the file too. */}}
+{{/* The servers' configuration. It has secure only if that is true; false is a variable. */}}
 {{- define "kvraft.config" -}}
 {{- $servers := list }}
 {{- range until (int .Values.replicas) }}

@@ -206,7 +206,7 @@ test("without git's history, the scripts and the tests say what is missing", asy
   const { cwd, shell } = await setUp();
   for (const path of ["test/support", "test/e2e/outside/release-programs.ts", "package-lock.json"])
     cpSync(`${root}/${path}`, `${cwd}/${path}`, { recursive: true });
-  const readRelease = `${process.execPath} -e 'try { require("./test/e2e/outside/release-programs.ts").commitOf("0.15.0") }
+  const readRelease = `${process.execPath} -e 'try { require("./test/e2e/outside/release-programs.ts").commitOf("0.16.0") }
     catch ({ message }) { console.error(message); process.exit(1) }'`;
   await expect(shell(readRelease)).rejects.toThrow("kvraft's whole history");
   await expect(shell(`git log --format=%H > .git/shallow; ${readRelease}`)).rejects.toThrow("--unshallow");

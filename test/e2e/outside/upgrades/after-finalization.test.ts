@@ -106,13 +106,6 @@ test("the earlier releases take over the data of the next one, until that has da
   }
 }, 600_000);
 
-test("a backup by 0.15.0 keeps only the newer password of a rotation", async () => {
-  await using cluster = await startFilled(binary);
-  await using restored = await restoreWith(await programOf("0.15.0"), cluster);
-  const ann = restored.client({ ...patient, user: "ann", password: "the newer secret of ann" });
-  expect(await ann.users.show("ann")).toEqual({ name: "ann", roles: ["reader"], hasPassword: true });
-}, 600_000);
-
 test("the previous release takes over today's data", async () => {
   await using cluster = await startFilled(binary);
   await expectRestored(await programOf(previousRelease), cluster);

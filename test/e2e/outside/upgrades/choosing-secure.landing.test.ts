@@ -1,13 +1,13 @@
-// Goal: a cluster of 0.15.0 on three machines is upgraded with KVRAFT_SECURE=false, rolls back, and is then secured.
+// Goal: a cluster with KVRAFT_SECURE=false on three machines is upgraded, rolls back, and is then secured.
 import { afterAll, expect, test } from "bun:test";
 import { binary } from "../../../support/processes/binary.ts";
 import { cleanUp } from "../../../support/processes/processes.ts";
 import { secret, secureMachines, whatStrangerGets } from "../../security/secure-machines.ts";
-import { programOf } from "../release-programs.ts";
+import { previousRelease, programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
-const old = await programOf("0.15.0");
+const old = await programOf(previousRelease);
 const common =
   "me: hostname\nservers: [db1, db2, db3]\nlisten: 0.0.0.0:5001\nhttp: 0.0.0.0:8001\netcd: 0.0.0.0:2379\n";
 const ownFiles = ["ca.crt", "db1.crt", "db1.key", "cluster.key"];
@@ -27,6 +27,7 @@ test.each([
   // The application keeps its release and its settings.
   const application = (words, more = variables) =>
     stranger.run(`env ${more} ${old} -e db1,db2,db3 --timeout 60s ${words}`);
+  for (const server of servers) await server.run("export KVRAFT_SECURE=false");
   await Promise.all(servers.map((server) => server.start("kvraft.yml", old)));
   await application("health --wait 60s", variables.split(" ")[0]);
   for (const words of [
@@ -36,7 +37,7 @@ test.each([
   ])
     expect(await application(words, variables.split(" ")[0])).toEndWith("OK\n");
   await application(`put secret ${secret}`);
-  expect(await db1.run("kvraft server --check-config kvraft.yml")).toMatch(
+  expect(await db1.run("env -u KVRAFT_SECURE kvraft server --check-config kvraft.yml")).toMatch(
     /^kvraft: Cannot start.* KVRAFT_SECURE=false\n/s,
   );
 
@@ -45,7 +46,6 @@ test.each([
     for (const server of servers) {
       await server.stop();
       expect(await application(`put written/${count++} 1`)).toBe("OK\n");
-      await server.run("export KVRAFT_SECURE=false");
       await server.start("kvraft.yml", program);
       expect(await application("health --wait 60s")).toContain("healthy: 3 of 3");
       if (variables) expect(await application("get secret", "KVRAFT_CACERT=ca.crt")).not.toContain(secret);

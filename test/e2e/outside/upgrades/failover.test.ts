@@ -1,4 +1,4 @@
-// Goal: the mark of a failover needs no new feature level, and 0.15.0 at either site never stops the wrong primary.
+// Goal: neither the previous release at either site nor the data of 0.15.0 ever stops the wrong primary.
 import { afterAll, expect, test } from "bun:test";
 import { binary } from "../../../support/processes/binary.ts";
 import { cleanUp } from "../../../support/processes/processes.ts";
@@ -6,17 +6,14 @@ import {
   awaitRole,
   awaitTrouble,
   killAll,
-  prints,
+  patient,
   promoteBehindCut,
-  says,
   startAll,
   startPair,
 } from "../../standby/sites.ts";
-import { programOf } from "../release-programs.ts";
+import { notFinalized, previousRelease, programOf, retiredRelease } from "../release-programs.ts";
 
 afterAll(cleanUp);
-
-const atLevel8 = { levelMax: 8 };
 
 async function restartWith(cluster, program: string): Promise<void> {
   await killAll(cluster);
@@ -26,25 +23,30 @@ async function restartWith(cluster, program: string): Promise<void> {
 
 const awaitFence = (cluster) => awaitRole(cluster, "its fence", ({ role }) => role === "fenced");
 
-test("a successor that has gone back to 0.15.0 keeps the mark, and a running primary yields to it", async () => {
-  await using pair = await startPair({}, { settings: atLevel8 });
+test("a successor that has gone back to the previous release keeps the mark, and a running primary yields to it", async () => {
+  await using pair = await startPair({}, { settings: notFinalized });
   pair.isCut = true;
   await pair.atStandby.standby.promote({ force: true });
-  await restartWith(pair.standby, await programOf("0.15.0"));
+  await restartWith(pair.standby, await programOf(previousRelease));
   pair.isCut = false;
   await awaitFence(pair.source);
 });
 
-test("a standby of 0.15.0 refuses a drill, and its forced promotion leaves a running primary alone", async () => {
-  await using pair = await startPair({ standby: await programOf("0.15.0") }, { settings: atLevel8 });
-  expect(await promoteBehindCut(pair, "--drill")).toMatchObject(says(4, "before 0.16.0"));
-  expect(await promoteBehindCut(pair)).toMatchObject(prints(0, "fences itself only when it restarts"));
-  await awaitTrouble(pair.source, "two primaries");
-  await pair.atSource.put("k", "v");
+test("a primary that restarts yields to the unmarked promotion that 0.15.0 has stored", async () => {
+  const retired = await programOf(retiredRelease);
+  await using pair = await startPair({ source: retired, standby: retired });
+  await killAll(pair.source);
+  const words = ["standby", "promote", "--yes", "--force"];
+  expect(await pair.standby.cli(words, { ...patient, binary: retired })).toMatchObject({ code: 0 });
+  await restartWith(pair.standby, binary);
+  expect(await pair.atStandby.standby.plan()).not.toContainKey("isFailover");
+  await restartWith(pair.source, binary);
+  await awaitFence(pair.source);
 });
 
 test("a split brain that a primary of 0.15.0 has reported stays after its upgrade", async () => {
-  await using pair = await startPair({ source: await programOf("0.15.0") });
+  const [source, standby] = [await programOf(retiredRelease), await programOf(previousRelease)];
+  await using pair = await startPair({ source, standby });
   expect(await promoteBehindCut(pair)).toMatchObject({ code: 0 });
   await awaitTrouble(pair.source, "two primaries");
   await restartWith(pair.source, binary);
@@ -52,9 +54,9 @@ test("a split brain that a primary of 0.15.0 has reported stays after its upgrad
   await pair.atSource.put("k", "v");
 });
 
-test("a primary of 0.15.0 that restarts yields to a failover, and not to a drill", async () => {
+test("a primary of the previous release that restarts yields to a failover, and not to a drill", async () => {
   for (const flag of ["--failover", "--drill"]) {
-    await using pair = await startPair({ source: await programOf("0.15.0") });
+    await using pair = await startPair({ source: await programOf(previousRelease) });
     await killAll(pair.source);
     expect(await promoteBehindCut(pair, flag)).toMatchObject({ code: 0 });
     startAll(pair.source);

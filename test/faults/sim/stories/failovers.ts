@@ -1,6 +1,6 @@
 import { defaultTimings } from "../../../../src/config/defaults.ts";
 import { assert } from "../../../../src/lib/assert.ts";
-import { minSupportedLevel } from "../../../../src/wire/feature-level.ts";
+import { minClusterLevel } from "../../../../src/wire/feature-level.ts";
 import { GrpcConnection } from "../grpc-connection.ts";
 import type { Scene } from "../scene.ts";
 import { etcdPort } from "../sim-etcd-client.ts";
@@ -269,7 +269,7 @@ export const silentDistantLeader: Story = {
 
 export const silentLeaderBeforeFinalization: Story = {
   title: "below level 9, a pause of the leader causes no early election",
-  world: { timings: defaultTimings, machines: machines(3, { level: minSupportedLevel }) },
+  world: { timings: defaultTimings, machines: machines(3, { levelMax: minClusterLevel }) },
   script(scene, all) {
     scene.elect(all[0]);
     assert(!isReplacedInPause(scene, all, 700), "the leader stays");

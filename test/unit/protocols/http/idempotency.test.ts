@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { routes } from "../../../../src/protocols/http/api/routes.ts";
 import { idempotencyLimits } from "../../../../src/replica/member-memory.ts";
-import { minSupportedLevel } from "../../../../src/wire/feature-level.ts";
+import { minClusterLevel } from "../../../../src/wire/feature-level.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: a request with Idempotency-Key is applied once, and each repeat gets the first answer. Or it is refused.
@@ -165,8 +165,7 @@ test("beyond the quota, a repeat still gets its answer", async () => {
 
 test("until the cluster is finalized, the header is refused", async () => {
   const world = new HttpWorld(3);
-  world.machines[0].level = minSupportedLevel;
-  for (const machine of world.machines) world.serve(machine);
+  for (const machine of world.machines) world.serve(machine, {}, { levelMax: minClusterLevel });
   await world.until(() => world.leader !== undefined, "there is a leader");
   await world.run(300);
   for (const at of world.machines)
