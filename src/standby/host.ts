@@ -98,11 +98,11 @@ export function asPrimary(
   return { role: "primary", trouble: undefined, promotion };
 }
 
-/** Returns the fields of a forced promotion. Without a purpose, it has no mark, as under 0.15.0. */
+/** Returns the fields of a forced promotion. */
 export function asForcedPrimary(
   host: StandbyHost,
   record: RoleRecord,
-  purpose: ForcePurpose | undefined,
+  purpose: ForcePurpose,
 ): Partial<RoleRecord> {
   const promoted = {
     ...asPrimary(host, record, true),
@@ -114,6 +114,6 @@ export function asForcedPrimary(
   };
   const isKvraft = record.other!.kind === "kvraft";
   if (purpose === "drill") return { ...promoted, ...asDetached({ ...record, ...promoted }, isKvraft) };
-  if (purpose === undefined || !isKvraft) return promoted;
+  if (!isKvraft) return promoted;
   return { ...promoted, withdrawn: [...promoted.withdrawn, failoverId(promoted.epoch)].slice(-withdrawnMax) };
 }

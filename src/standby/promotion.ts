@@ -14,8 +14,8 @@ import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } f
 /** How long a request waits for the last changes of a fenced source. The promotion goes on after the request has ended. */
 const drainMsMax = 10_000;
 
-/** What a request says about its forced promotion. Clients of 0.15.0 ask for an "unmarked" one, which may be a drill. */
-type Force = ForcePurpose | "unstated" | "unmarked";
+/** What a request says about its forced promotion. */
+type Force = ForcePurpose | "unstated";
 
 export interface PromotionParts {
   readonly source: StandbySource | undefined;
@@ -309,7 +309,7 @@ export class Promotion {
       throw cannotPromote(
         'a switchover is under way, and a drill would leave the source fenced; run "kvraft standby promote --abort" first',
       );
-    const purpose = force === "unmarked" ? undefined : force === "unstated" ? "failover" : force;
+    const purpose = force === "unstated" ? "failover" : force;
     await changeRole(
       this.#host,
       (record) => (record.epoch === epoch ? asForcedPrimary(this.#host, record, purpose) : undefined),

@@ -198,7 +198,7 @@ export class Standby {
       case "plan":
         return this.#promotion.plan();
       case "promote":
-        return this.#promotion.promote(request.epoch, request.isForced ? "unmarked" : undefined);
+        return this.#promotion.promote(request.epoch, undefined);
       case "force":
         return this.#promotion.promote(request.epoch, request.purpose ?? "unstated");
       case "abort":

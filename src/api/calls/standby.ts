@@ -1,7 +1,7 @@
 /**
  * The requests of the call Standby, and their answers. Operators send `plan`, `promote`, `force`, `abort`, `detach` and
  * `compare` to the leader of a standby. Members ask each other `probe` and `start`. A cluster sends the others to any member
- * of the other one. Version 0.15.0 refuses `force` with NoKeyValue.
+ * of the other one.
  */
 
 import { type Bytes, emptyBytes, fromHex, toHex } from "../../lib/bytes.ts";
@@ -28,10 +28,7 @@ export type StandbyRequest =
   | { readonly type: "summary" }
   | { readonly type: "probe" }
   | { readonly type: "start" }
-  /**
-   * Promotes the standby. `epoch` comes from the answer to `plan`. Safe to repeat. `isForced` is the forced promotion of
-   * 0.15.0, which is marked neither as a failover nor as a drill.
-   */
+  /** Promotes the standby. `epoch` comes from the answer to `plan`. Safe to repeat. */
   | { readonly type: "promote"; readonly epoch: number; readonly isForced: boolean }
   /** Promotes by force. Without a purpose, it is a failover, and is refused if the plan has `needsPurpose`. */
   | { readonly type: "force"; readonly epoch: number; readonly purpose: ForcePurpose | undefined }
@@ -121,9 +118,12 @@ const purpose: Codec<ForcePurpose | undefined> = {
   },
 };
 
+/** The requests of 0.16.0 have this byte. Only `force` promotes by force, because it states a purpose. */
+const neverForced = codec.checked(flag, (isForced) => isForced && "a planned promotion is marked as forced");
+
 const request = codec.union<StandbyRequest>("a request about a standby is of an unknown kind", {
   plan: {},
-  promote: { epoch: varint, isForced: flag },
+  promote: { epoch: varint, isForced: neverForced },
   abort: {},
   detach: { isForced: flag },
   compare: { revision: varint, start: bytes },
@@ -183,7 +183,6 @@ export const standbyCall = declareCall<StandbyRequest, StandbyAnswer>({
   route: "prefers-leader",
   servers: ["member"],
   level: standbyLevel,
-  since: "0.16.0",
   needsUsers: true,
   isChange: changesRole,
   audit: (standby) => (changesRole(standby) ? { standby } : undefined),

@@ -71,7 +71,6 @@ export function doneText(
       "After the drill, stop its servers, move their data directories aside, and start them to seed it again.",
     ]);
   const isForced = purpose !== undefined;
-  const isUnmarked = isForced && before.other?.kind === "kvraft" && !after.isFailover;
   const next = isForced
     ? 'When the old primary is stopped for good, run "kvraft standby detach".'
     : before.other?.kind === "etcd"
@@ -79,9 +78,6 @@ export function doneText(
       : "The old primary follows this cluster if it has the setting standby.of.";
   return linesOf([
     promoted,
-    ...(isUnmarked
-      ? ["The leader runs a release before 0.16.0, so the old primary fences itself only when it restarts."]
-      : []),
     ...(isForced
       ? [
           "Stop all servers of the old site now, also paused ones, and keep them stopped: they may still serve clients.",

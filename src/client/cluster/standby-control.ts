@@ -1,5 +1,5 @@
 import type { StandbyAnswers, StandbyRequest } from "../../api/calls/standby.ts";
-import type { ComparedRange, DifferingKey, ForcePurpose, PromotionPlan } from "../../lib/standby-status.ts";
+import type { ComparedRange, DifferingKey, PromotionPlan } from "../../lib/standby-status.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
@@ -77,25 +77,13 @@ export class StandbyControl {
         'Cannot promote the standby: wanted a boolean, "failover" or "drill" as force, and the epoch of a plan',
       );
     const epoch = given ?? (await this.plan(call)).epoch;
-    if (force) return this.#force(epoch, force === true ? undefined : force, call);
+    if (force)
+      return this.#ask(
+        { type: "force", epoch, purpose: force === true ? undefined : force },
+        call,
+        promotionMs,
+      );
     return this.#ask({ type: "promote", epoch, isForced: false }, call, promotionMs);
-  }
-
-  async #force(epoch: number, purpose: ForcePurpose | undefined, call: CallOptions): Promise<PromotionPlan> {
-    try {
-      return await this.#ask({ type: "force", epoch, purpose }, call, promotionMs);
-    } catch (error) {
-      if (!hasCode(error, "ErrLevel")) throw error;
-    }
-    // An emergency must not wait for the upgrade of the standby's servers.
-    if (purpose === undefined)
-      return this.#ask({ type: "promote", epoch, isForced: true }, call, promotionMs);
-    throw new KVError(
-      "refused",
-      "ErrLevel",
-      `Cannot promote the standby as a ${purpose}: its leader runs a release before 0.16.0; upgrade it, or force the ` +
-        "promotion without a purpose. The old primary then fences itself only when it restarts",
-    );
   }
 
   /**

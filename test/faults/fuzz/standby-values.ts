@@ -54,7 +54,7 @@ export function randomStandbyRequest(prng: Prng) {
   return prng.pick([
     { type: prng.pick(["plan", "abort", "describe", "summary", "probe", "start"]) },
     { type: "detach", isForced: prng.chance(1, 2) },
-    { type: "promote", epoch: randomNumber(prng), isForced: prng.chance(1, 2) },
+    { type: "promote", epoch: randomNumber(prng), isForced: false },
     { type: "force", epoch: randomNumber(prng), purpose: prng.pick([undefined, "failover", "drill"]) },
     { type: prng.pick(["compare", "page"]), ...range },
     { type: "fence", attempt: randomId(prng), clusterId: randomId(prng), successor: randomCluster(prng) },

@@ -13,6 +13,7 @@ import {
   plainPrimary,
   type RoleRecord,
 } from "../../../src/wire/standby/role-record.ts";
+import { withoutMark } from "../../support/state/unmarked-promotion.ts";
 
 export type Side = 0 | 1;
 
@@ -137,12 +138,13 @@ function force(pair: Pair, side: Side, purpose: ForcePurpose | undefined): Pair 
       ? !(found instanceof SourceError) && found.promotedBy === record.attempt
       : sourceOf(pair, side)?.role === "primary";
   if (!hasQuorum || record.role === "primary" || isNeedless) return undefined;
-  return chosen(withRole(pair, side, asForcedPrimary(host, record, purpose), true), side, purpose);
+  const fields = asForcedPrimary(host, record, purpose ?? "failover");
+  return chosen(withRole(pair, side, purpose ? fields : withoutMark(fields), true), side, purpose);
 }
 
 /** What can happen at one site. A step returns undefined if it is refused or impossible. */
 const siteSteps: Record<string, (pair: Pair, side: Side, site: Site) => Pair | undefined> = {
-  // A forced promotion by 0.15.0.
+  // A forced promotion that a release before 0.16.0 has stored.
   force: (pair, side) => force(pair, side, undefined),
   failover: (pair, side) => force(pair, side, "failover"),
   drill: (pair, side) => force(pair, side, "drill"),

@@ -78,7 +78,7 @@ test.each([100, 1_000_000])(
       await world.sleep(240_000);
       expect(transfers.mock.calls.length).toBeWithin(1, 15);
       if (ms === 100) return;
-      const force = { type: "promote", epoch: b.record.epoch, isForced: true };
+      const force = { type: "force", epoch: b.record.epoch, purpose: "failover" };
       expect((await world.ask(b, force, 60_000)).message).toContain(
         `${unfit.name}:5001 can, but has not taken over`,
       );
@@ -91,7 +91,7 @@ test("--force is refused while any voter reaches the source, and warns of a memb
     await caughtUp();
     const reaching = b.machines.find((machine) => machine !== b.leader);
     for (const machine of b.machines) if (machine !== reaching) cutOff(world, machine, a, "silent");
-    const force = { type: "promote", epoch: b.record.epoch, isForced: true };
+    const force = { type: "force", epoch: b.record.epoch, purpose: "failover" };
     expect((await world.ask(b, force, 60_000)).message).toContain("run the command without --force");
     cut("drop");
     reaching.crash();

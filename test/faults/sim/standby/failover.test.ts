@@ -44,6 +44,13 @@ test("a fenced primary overrules its running successor only by a stated failover
     expect([a.record.role, b.record.role]).toEqual(["primary", "fenced"]);
   }));
 
+test("a planned promotion with the flag of a forced one is refused", () =>
+  withRunningPair(1, async ({ world, b, cut }) => {
+    cut("drop");
+    const refusal = await world.ask(b, { type: "promote", epoch: b.record.epoch, isForced: true });
+    expect([refusal.code, b.record.role]).toEqual(["NoKeyValue", "following"]);
+  }));
+
 test("a drill stops no primary, even one that restarts before it has seen the drill", () =>
   withRunningPair(3, async ({ world, a, b, cut, force }) => {
     cut("drop");

@@ -1,3 +1,4 @@
+import { spyOn } from "bun:test";
 import { ClientCore } from "../../../../src/client/client-core.ts";
 import { clientEndsOf } from "../../../../src/client/client-ends.ts";
 import { askStandby } from "../../../../src/client/cluster/standby-calls.ts";
@@ -5,6 +6,8 @@ import { KVError } from "../../../../src/client/kv-error.ts";
 import { defaultHistory } from "../../../../src/config/defaults.ts";
 import { Prng } from "../../../../src/env/prng.ts";
 import { assert } from "../../../../src/lib/assert.ts";
+import * as host from "../../../../src/standby/host.ts";
+import { withoutMark } from "../../../support/state/unmarked-promotion.ts";
 import { EventLoop } from "../event-loop.ts";
 import { PowerCut } from "../sim-disk.ts";
 import { SimNet } from "../sim-net.ts";
@@ -34,6 +37,7 @@ export class Sites {
   readonly #loop = new EventLoop(this.timeline, () => "the story goes on");
   readonly #lines: string[] = [];
   #names = 0;
+  #dropsMarks = false;
 
   constructor(seed: number, weather = {}) {
     this.prng = new Prng(seed);
@@ -83,6 +87,10 @@ export class Sites {
     rejection = undefined;
     try {
       using _ = this.lineage.observe();
+      const { asForcedPrimary } = host;
+      using _marks = spyOn(host, "asForcedPrimary").mockImplementation((...args) =>
+        this.#dropsMarks ? withoutMark(asForcedPrimary(...args)) : asForcedPrimary(...args),
+      );
       this.#people.soon(() => this.beside(story().then(() => (isDone = true))));
       this.#loop.until("the story ends", 3_600_000, () => isDone);
     } catch (error) {
@@ -125,9 +133,12 @@ export class Sites {
     return answer;
   }
 
+  /** A forced promotion is stored without the mark of a failover, as in the data of releases before 0.16.0. */
   async promote(site: Site, isForced = false) {
+    this.#dropsMarks ||= isForced;
+    const request = isForced ? { type: "force", purpose: "failover" } : { type: "promote", isForced };
     const plan = await this.ask(site, { type: "plan" });
-    return plan instanceof KVError ? plan : this.ask(site, { type: "promote", epoch: plan.epoch, isForced });
+    return plan instanceof KVError ? plan : this.ask(site, { ...request, epoch: plan.epoch });
   }
 
   async abortSoon(site: Site): Promise<void> {
