@@ -1,14 +1,15 @@
 import { expect, test } from "bun:test";
 import { allKeys, isPermitted, type Request } from "../../../src/kv/users/permissions.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { commandFacts } from "../../../src/wire/command-facts.ts";
 import { leaseKeysRead, leasesRead } from "../../../src/wire/lease/lease-read.ts";
 import { queryOf } from "../../../src/wire/query.ts";
 import type { RangeRead } from "../../../src/wire/range-read.ts";
 import type { Transaction, TxnOperation } from "../../../src/wire/transaction/transaction.ts";
 import { prefix, put, transactionOf } from "./users-stage.ts";
 
-// Generates the table in the manual: it notes what `isPermitted` asks about an example of each request. The types
-// demand an example for every request and operation. `UPDATE=1 bun test test/cluster/access/permission-table` rewrites the table.
+// Generates the table in the manual: it notes what `isPermitted` asks about an example of each request. There must be
+// an example for every request and operation. `UPDATE=1 bun test test/cluster/access/permission-table` rewrites the table.
 
 const [key, range, lease] = [toUtf8("k"), prefix("k"), "0000000000000001"];
 const run = (parts: Partial<Transaction> | TxnOperation[]) => ({ transaction: transactionOf(parts) });
@@ -128,6 +129,10 @@ function needsOf(request: Request): string {
   if (needs.size > 1) needs.delete("a login");
   return [...needs].join(", ") || "no login";
 }
+
+test("each command has an example", () => {
+  expect(Object.keys(commandFacts).filter((type) => !(type in requests))).toEqual([]);
+});
 
 test("lesson: one function has a rule for every request, and the documentation shows these rules", async () => {
   const rows = Object.entries(requests).flatMap(([type, examples]) =>
