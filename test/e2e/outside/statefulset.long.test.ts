@@ -13,7 +13,7 @@ import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
 import { makeNetwork, Site } from "./pods/site.ts";
 import { background, outputOf } from "./programs.ts";
-import { commitOf, previousRelease, programOf } from "./release-programs.ts";
+import { commitOf, previousRelease, programOf, released } from "./release-programs.ts";
 
 // Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -45,7 +45,7 @@ beforeAll(async () => {
     "--leader-elect=false",
   );
   images = { [image]: makeImage() };
-  for (const release of [openRelease, previousRelease])
+  for (const release of [openRelease, ...Object.keys(released)])
     images[imageOf(release)] = makeImage(await programOf(release));
 }, 900_000);
 
