@@ -12,7 +12,7 @@ export class Comparison {
   /** @internal The comparison in the form that is sent to the servers. */
   readonly asked: WireComparison;
   /** Exists only for the type checker, which would otherwise accept any object as a comparison. */
-  protected declare readonly isComparison: true;
+  declare protected readonly isComparison: true;
 
   static {
     recognizeCopies(Comparison, "Comparison");

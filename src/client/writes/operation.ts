@@ -20,7 +20,7 @@ export class Operation<Result> {
   /** @internal */
   readonly resultOf: (result: OperationResult, context: ResultContext) => Result;
   /** Exists only for the type checker, which infers a transaction's results from it. */
-  protected declare readonly result: Result;
+  declare protected readonly result: Result;
   /** @internal For an inner transaction, the prefix of the namespace that has made it. */
   readonly prefix: Bytes | undefined;
 

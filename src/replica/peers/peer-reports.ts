@@ -130,7 +130,7 @@ function statusIn(json: string): ServerStatus {
   }
 }
 
-/** A member that serves no client reports only conditions, and one of 0.15.0 has no `leadershipFaults`. */
+/** A member that serves no client reports only conditions. */
 const faultOfCondition: Readonly<Record<string, Fault>> = {
   Rejoining: "retired",
   TwoClusters: "retired",

@@ -113,6 +113,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   level: "raise the level",
   expire: "remove expired keys and leases",
   sweep: "tidy the index of expiry times",
+  backups: "record the automatic backups",
   role: "change the cluster's role",
   follow: "apply the changes of a source",
 };

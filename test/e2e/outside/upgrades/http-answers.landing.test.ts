@@ -135,6 +135,14 @@ test(`the HTTP API answers as ${previousRelease} does, also as its follower (SEE
     if (/stale|revision|history/.test(request.path)) await catchUp();
     const [wanted, ...others] = await askAll(request, user);
     const what = `${user}: ${request.method} ${request.path} ${JSON.stringify(request.headers)}`;
+    // The changelog lists this break.
+    if (/[?&]after=/.test(request.path) && /[?&]reverse=1/.test(request.path) && wanted.status !== 401) {
+      expect(
+        others.map(({ status }) => status),
+        what,
+      ).toEqual([400, 400]);
+      return others[0];
+    }
     for (const [at, answer] of others.entries())
       expect(answer, `${targets[at + 1].name}, ${what}`).toEqual(wanted);
     known.revision = Math.max(known.revision, Number(wanted.headers["kvraft-revision"] ?? 0));
