@@ -26,11 +26,11 @@ import { configText } from "./config-text.ts";
 import type { Context, Settings } from "./context.ts";
 import type { KeyHolder } from "./key-holder.ts";
 import {
+  besideLocalFiles,
   localClientPath,
   localPath,
   namedSecureServer,
   ownSecureServer,
-  refuseOtherLocalCluster,
   unusableFileError,
 } from "./secure-server.ts";
 
@@ -140,7 +140,7 @@ async function findEndpoints(
       "USAGE",
       `Cannot use ${listed.source}: https needs TLS; name the servers' CA with --cacert FILE`,
     );
-  const { servers, source } = listed ??
+  const { servers: found, source } = listed ??
     secure ??
     (url && { servers: url.servers, source: "KVRAFT_URL" }) ?? {
       servers: file?.config.servers ?? defaultServers,
@@ -148,8 +148,10 @@ async function findEndpoints(
     };
   const isNamed =
     (configPath ?? listed ?? url) !== undefined || Boolean(context.environment["KVRAFT_SERVERS"]);
-  if (!isNamed && source !== localPath && source !== localClientPath)
-    await refuseOtherLocalCluster(context, servers, source === defaultSource ? undefined : source);
+  const servers =
+    isNamed || source === localPath || source === localClientPath
+      ? found
+      : await besideLocalFiles(context, found, source === defaultSource ? undefined : source);
   const backupKeyFile = (secure ?? file?.config)?.backupKeyFile;
   return { servers, source, backupKeyFile, ...common, ...(url && { url }), ...(keyHolder && { keyHolder }) };
 }

@@ -39,20 +39,22 @@ export function serverConfigOf(
 /** Returns why the file of a secure server must not be used unless it is named, or undefined. */
 export function problemOfServerFile(path: string, config: ServerConfig): string | undefined {
   return (
-    problemOfOwner(path) ?? (ownServersOf(config).length > 0 ? undefined : "it lists only other machines")
+    problemOfOwner(path) ??
+    (ownServersOf(config.servers).length > 0 ? undefined : "it lists only other machines")
   );
 }
 
-/** Whether `address` may be a server of this configuration. One on this machine may also answer on loopback. */
-export function mayList(config: ServerConfig, address: Address): boolean {
-  if (config.servers.some((server) => placeOf(server) === placeOf(address))) return true;
-  return (
-    isLoopbackAddress(address) &&
-    ownServersOf(config).some((server) => (config.listen ?? server).port === address.port)
-  );
+/** Whether `address` may be a server of this configuration, also under a longer name or another address of this machine. */
+export function mayList({ servers, listen }: ServerConfig, address: Address): boolean {
+  const withPort = servers.filter(({ port }) => port === address.port);
+  if (withPort.some((server) => placeOf(server) === placeOf(address))) return true;
+  if (placesOfHost(withPort, address.host, () => []).length > 0) return true;
+  const isServedHere =
+    listen === undefined ? ownServersOf(withPort).length > 0 : listen.port === address.port;
+  return isServedHere && ownServersOf([address]).length > 0;
 }
 
-function ownServersOf({ servers }: ServerConfig): ServerConfig["servers"] {
+function ownServersOf(servers: ServerConfig["servers"]): ServerConfig["servers"] {
   const places = placesOfHost(servers, hostname(), ownIps);
   return servers.filter(
     (server, place) => places.includes(place) || isLoopbackAddress(server) || isNamedLoopback(server),

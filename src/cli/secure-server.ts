@@ -60,14 +60,14 @@ export async function ownSecureServer(
 }
 
 /**
- * Throws a KvraftError (USAGE) if the working directory suggests another cluster than `chosen`, which nobody has named and
- * which comes from elsewhere. `source` is undefined for the default servers.
+ * Compares `chosen`, which nobody has named, with the working directory. Throws a KvraftError (USAGE) if that suggests
+ * another cluster. `source` is undefined for the default servers, of which it returns those from the first listed one on.
  */
-export async function refuseOtherLocalCluster(
+export async function besideLocalFiles(
   context: Context,
   chosen: readonly Address[],
   source: string | undefined,
-): Promise<void> {
+): Promise<readonly Address[]> {
   // Looking at links loads node:fs, which would delay each command for the default servers.
   if (source !== undefined) {
     const { isBrokenLink } = await import("./file-owner.ts");
@@ -75,16 +75,22 @@ export async function refuseOtherLocalCluster(
     if (broken !== undefined) throw unusableFileError(broken, "it is a link to a missing file");
   }
   const found = await ownConfigAt(context, localPath);
-  if (found === undefined) return;
-  if (found instanceof KvraftError) throw found;
+  if (found === undefined) return chosen;
   const { mayList, serverConfigOf } = await import("./key-holder.ts");
-  const config = await (async () => {
-    const content = await context.readFile(localPath, configBytesMax);
-    return content && serverConfigOf(context, configText(content, localPath), localPath);
-    // An open server's file may be complete only with that server's variables.
-  })().catch(ignoreKvraftError);
-  if (config !== undefined && !chosen.some((address) => mayList(config, address)))
+  const config = await context
+    .readFile(localPath, configBytesMax)
+    .then((content) => content && serverConfigOf(context, configText(content, localPath), localPath))
+    .catch(ignoreKvraftError);
+  // An open server's file may be complete only with that server's variables.
+  if (config === undefined && found instanceof KvraftError) throw found;
+  if (config === undefined) return chosen;
+  const first = chosen.findIndex((address) => mayList(config, address));
+  if (first < 0)
     throw unusableFileError(localPath, `it lists other servers than ${source ?? "the default ones"}`);
+  if (first === 0 || source !== undefined) return chosen;
+  const problem = (await import("./file-owner.ts")).problemOfOwner(localPath);
+  if (problem !== undefined) throw unusableFileError(localPath, problem);
+  return chosen.slice(first);
 }
 
 /** The error for a configuration that a command has found by itself. */

@@ -62,7 +62,8 @@ test("a usable ./kvraft.yml comes before the system's file, which must be usable
 test("the file of an open server leaves a command to the default servers, and not to a secure server", async () => {
   for (const open of [
     "servers: [localhost:5001]\n",
-    `servers: [${hostname()}:5002]\nsecure: false\n`,
+    `servers: [${hostname()}:5001]\nsecure: false\n`,
+    "servers: [container:5001]\nlisten: 0.0.0.0:5001\nsecure: false\n",
     `servers: [db1]\nsecure: false\nclusterKey: k\nhistroy: 1\n`,
   ]) {
     expect(await targetOf({ "kvraft.yml": open })).toBe(guesses);
@@ -87,6 +88,23 @@ test("a command reaches neither the default servers nor those of the user's file
   expect(await targetOf(withUserFile(`${secure(production)}x: 1`), variables)).toContain("by ./kvraft.yml");
   for (const text of [undefined, secure(production), "apiVersion: v1\nsecure: true\n---\n"])
     expect(await targetOf(withUserFile(text), variables)).toBe(production);
+});
+
+test("the user's file is used beside a ./kvraft.yml that lists its servers, also under another name", async () => {
+  for (const [local, named] of [
+    [secure("db1.invalid"), "db1.invalid:5001"],
+    ["servers: [db1]\nsecure: false", "db1.example.invalid:5001"],
+    ["servers: [localhost:7001]\ndataDir: d", `${hostname()}:7001`],
+  ]) {
+    const files = { "kvraft.yml": local, "/config/kvraft/client.yml": `servers: [${named}]` };
+    expect(await targetOf(files, { XDG_CONFIG_HOME: "/config" })).toBe(named);
+  }
+});
+
+test("the default servers begin with the first one that ./kvraft.yml lists", async () => {
+  expect(await targetOf({ "kvraft.yml": "servers: [127.0.0.1:5002]\ndataDir: d" })).toBe(
+    "127.0.0.1:5002,127.0.0.1:5003",
+  );
 });
 
 test.each(["kvraft.yml", "kvraft.client.yml"])(
