@@ -20,7 +20,7 @@ export interface Ticket {
   /** The number of queues in which it is no holder yet. */
   waitsFor: number;
   /** Undefined if the transaction did not have to wait. */
-  admitted: PromiseWithResolvers<void> | undefined;
+  admitted: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
 }
 
 /**

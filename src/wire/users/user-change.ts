@@ -145,7 +145,7 @@ export function encodeUserChange(writer: ByteWriter, change: UserChange): void {
   writer.u8(types.indexOf(isChecked ? "checked-rotation" : change.type));
   if ("user" in change) writer.text(change.user);
   if ("hash" in change) writer.text(change.hash);
-  if ("generation" in change) writer.u32(change.generation);
+  if ("generation" in change && change.generation !== undefined) writer.u32(change.generation);
   if ("role" in change) writer.text(change.role);
   if ("range" in change) encodePermission(writer, change);
   if ("secret" in change) writer.raw(change.secret);
