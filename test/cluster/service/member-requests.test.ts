@@ -8,6 +8,7 @@ import { type Members, membersOf } from "../../../src/replica/members/members.ts
 import type { MemberCaller } from "../../../src/service/members/member-caller.ts";
 import { MemberService } from "../../../src/service/members/member-service.ts";
 import type { MembershipContext } from "../../../src/service/members/membership-context.ts";
+import { supportedLevel } from "../../../src/wire/feature-level.ts";
 
 const nodeOf = (digit: number) => ({ nodeId: `${digit}`.repeat(16) as NodeId, address: `sim:700${digit}` });
 
@@ -55,7 +56,7 @@ test("a server that asks to join while a joint configuration ends is told to try
     [],
   );
   const { service, caller, statuses, confirm } = leaderWith(joint, true);
-  service.join(caller, nodeOf(3));
+  service.join(caller, { ...nodeOf(3), level: supportedLevel });
   confirm();
   expect(statuses).toEqual(["ErrBusy"]);
 });

@@ -4,7 +4,8 @@ import { temporaryDirectory, track } from "../../support/processes/processes.ts"
 
 export const root = join(import.meta.dir, "../../..");
 export const library = join(root, "dist/library");
-export const tsc = join(root, "node_modules/.bin/tsc");
+/** node_modules/.bin/tsc may be the older compiler that rolls up the declarations. */
+export const tsc = join(root, "node_modules/typescript/bin/tsc");
 /** KVRAFT_NODE names another version of Node.js. */
 export const runtimes = { node: process.env["KVRAFT_NODE"] ?? "node", bun: process.execPath };
 
