@@ -52,6 +52,7 @@ export const method = {
   changeOwnPassword: 62,
   memberStatuses: 63,
   revokeTokens: 64,
+  closeAttempts: 65,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

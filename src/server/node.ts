@@ -212,6 +212,7 @@ export class Node implements RequestHandler {
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
       db,
+      closedAttempts: requests.writes.closedAttempts,
       status: new ReplicaStatus(replica),
       snapshots,
       changes: new ChangeSource(replica, config),

@@ -18,6 +18,7 @@ import type { ActivityCounter } from "./activity/activity-counter.ts";
 import type { ClusterActivity } from "./activity/cluster-activity.ts";
 import type { UsagePages } from "./activity/usage-pages.ts";
 import { ownSource } from "./caller.ts";
+import type { ClosedAttempts } from "./closed-attempts.ts";
 import type { KeyValues } from "./key-values.ts";
 import type { MemberService } from "./members/member-service.ts";
 import type { Membership } from "./members/membership.ts";
@@ -35,6 +36,7 @@ export interface MemberServices {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly db: KeyValues;
+  readonly closedAttempts: ClosedAttempts;
   readonly status: ReplicaStatus;
   readonly members: MemberService;
   /** A promise-based interface to `members` that also works on followers. */

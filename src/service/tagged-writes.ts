@@ -6,25 +6,28 @@
  *
  * - If it meets the tag, the write is done, and the result is at hand, however large it is.
  * - If it applies an entry of a later term first, the attempt can never be committed, and the write is sent again.
+ * - If the connection to the leader is lost and the term goes on, the member asks the leader to close the attempt. The
+ *   leader refuses it from then on, and answers with its last index. If the member applies that index without meeting the
+ *   tag, the write is sent again, too.
  *
- * Nothing else allows a second attempt, except a refusal. The outcome stays unknown if neither happens in time, or if a
+ * Nothing else allows a second attempt, except a refusal. The outcome stays unknown if none of this happens in time, or if a
  * snapshot has replaced entries that may have held the tag.
  */
 
 import type { Result } from "../kv/result.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import { ByteWriter } from "../lib/codec.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { commandFacts, type KeyCommand } from "../wire/command-facts.ts";
-import { attemptOfTag, withTag } from "../wire/command-tag.ts";
+import { attemptOfTag, originOfBoot, withTag } from "../wire/command-tag.ts";
 import { tagLevel } from "../wire/feature-level.ts";
 import type { Status } from "../wire/result-status.ts";
 import type { Login } from "../wire/users/login.ts";
+import { AttemptCloser, type CloserSources } from "./attempt-closer.ts";
 import type { Caller, ClientConnection, RefusalFacts } from "./caller.ts";
 import type { WriteProcessor } from "./write-processor.ts";
 
-type Sources = Pick<Replica, "boots" | "clock" | "driver" | "machine" | "raft">;
+type Sources = Pick<Replica, "boots" | "clock"> & CloserSources;
 
 /** A write waits at most this long for an election, and for the writes before it. This member may be far behind. */
 const holdMsMax = 1000;
@@ -43,6 +46,7 @@ interface Write {
 export class TaggedWrites {
   readonly #replica: Sources;
   readonly #writes: WriteProcessor;
+  readonly #closer: AttemptCloser;
   #origin: Bytes | undefined;
   /** The attempts whose outcome is open, by their numbers, in the order in which they were sent. */
   readonly #sent = new Map<number, TaggedAttempt>();
@@ -56,6 +60,7 @@ export class TaggedWrites {
   constructor(replica: Sources, writes: WriteProcessor) {
     this.#replica = replica;
     this.#writes = writes;
+    this.#closer = new AttemptCloser(replica);
   }
 
   accepts({ type, session }: KeyCommand): boolean {
@@ -81,7 +86,12 @@ export class TaggedWrites {
   }
 
   iterationEnds(): void {
-    if (this.#sent.size > 0 && this.#oldestTerm < this.#replica.driver.applied.term) this.#takeLost();
+    const oldest = this.#oldest;
+    if (oldest !== undefined) {
+      this.#oldestTerm = oldest.term;
+      this.#closer.advance(oldest.number);
+      if (this.#isOver(oldest)) this.#takeLost();
+    }
     if (this.#held.length > 0 && !this.#isChanging) this.#release(Infinity);
   }
 
@@ -97,6 +107,15 @@ export class TaggedWrites {
     for (const { caller } of this.#held.splice(0)) caller.refused("ErrWrongLeader", "This node stops");
   }
 
+  get #oldest(): TaggedAttempt | undefined {
+    return this.#sent.size === 0 ? undefined : this.#sent.values().next().value;
+  }
+
+  /** Whether this member has applied each entry that may have the attempt's tag. */
+  #isOver({ term, number }: TaggedAttempt): boolean {
+    return term < this.#replica.driver.applied.term || number <= this.#closer.closedNumber;
+  }
+
   get #isChanging(): boolean {
     const { raft } = this.#replica;
     return raft.leader === undefined || (this.#sent.size > 0 && this.#oldestTerm < raft.term);
@@ -104,10 +123,11 @@ export class TaggedWrites {
 
   #send(write: Write, remainingMs: number): void {
     const { raft, driver, boots, clock } = this.#replica;
-    this.#origin ??= bytesOfId(boots.start.boot.id);
+    this.#origin ??= originOfBoot(boots.start.boot.id);
     const [number, { term }] = [++this.#lastNumber, raft];
     const attempt = new TaggedAttempt(
       this.#sent,
+      this.#closer,
       clock,
       write,
       number,
@@ -121,19 +141,19 @@ export class TaggedWrites {
     this.#writes.propose(attempt, write.command, tagged, tagged);
   }
 
-  /** Holds the writes whose terms have ended without them, ahead of those that have arrived since. */
+  /** Holds the writes whose attempts are over without an entry, ahead of those that have arrived since. */
   #takeLost(): void {
-    const { applied, applier } = this.#replica.driver;
+    const { applier } = this.#replica.driver;
     const lost: Write[] = [];
     for (const attempt of this.#sent.values()) {
       this.#oldestTerm = attempt.term;
-      if (attempt.term >= applied.term) break;
+      if (!this.#isOver(attempt)) break;
       if (attempt.answerFromLog()) continue;
       this.#sent.delete(attempt.number);
       if (attempt.appliedIndex >= applier.snapshotIndex) lost.push(attempt.write);
       else
         attempt.write.caller.unknown(
-          "The leader has changed, and a snapshot hides the outcome of the command",
+          "The leader has not answered, and a snapshot hides the outcome of the command",
         );
     }
     this.#held = [...lost, ...this.#held];
@@ -164,6 +184,7 @@ class TaggedAttempt implements Caller {
   /** The attempt's entry, if there is one, has a higher index. */
   readonly appliedIndex: Index;
   readonly #sent: Map<number, TaggedAttempt>;
+  readonly #closer: AttemptCloser;
   readonly #clock: Replica["clock"];
   /** Why no reply will come. Then only the log can tell the outcome. */
   #problem: string | undefined;
@@ -172,6 +193,7 @@ class TaggedAttempt implements Caller {
 
   constructor(
     sent: Map<number, TaggedAttempt>,
+    closer: AttemptCloser,
     clock: Replica["clock"],
     write: Write,
     number: number,
@@ -188,6 +210,7 @@ class TaggedAttempt implements Caller {
     this.term = term;
     this.appliedIndex = appliedIndex;
     this.#sent = sent;
+    this.#closer = closer;
     this.#clock = clock;
   }
 
@@ -206,6 +229,7 @@ class TaggedAttempt implements Caller {
   unknown(text: string): void {
     this.#problem = text;
     this.expire(this.#clock.monotonicMs());
+    if (this.#sent.has(this.number)) this.#closer.lostReply(this);
   }
 
   /**
@@ -242,10 +266,4 @@ class TaggedAttempt implements Caller {
   #end(): Caller | undefined {
     return this.#sent.delete(this.number) ? this.write.caller : undefined;
   }
-}
-
-function bytesOfId(id: string): Bytes {
-  const writer = new ByteWriter();
-  writer.id(id);
-  return writer.copy();
 }

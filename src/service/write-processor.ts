@@ -22,6 +22,7 @@ import { clusterLogin, type Login } from "../wire/users/login.ts";
 import { operationsOf } from "../wire/work.ts";
 import { accessProblemOf } from "./access/access-rules.ts";
 import type { Caller, Proposer } from "./caller.ts";
+import { ClosedAttempts } from "./closed-attempts.ts";
 import { type Problem, sizeProblemOf } from "./command-limits.ts";
 import { idempotencyProblemOf, isRepeat } from "./idempotency-admission.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
@@ -62,6 +63,7 @@ export class WriteProcessor {
   readonly #waiters = new Waiters<Proposer>();
   readonly #forecast: RenewalForecast;
   readonly pacer: WritePacer;
+  readonly closedAttempts: ClosedAttempts;
   readonly #leases: LeaseAdmission;
   readonly #space: SpaceAdmission;
   readonly #recent: RecentResults;
@@ -77,6 +79,7 @@ export class WriteProcessor {
     this.#requests = requests;
     this.#forecast = new RenewalForecast(replica.machine);
     this.pacer = new WritePacer(replica.clock, replica.driver, this.#write.bind(this));
+    this.closedAttempts = new ClosedAttempts(replica);
     this.#space = new SpaceAdmission(replica);
     this.#leases = new LeaseAdmission(replica);
     this.#recent = new RecentResults(replica.machine);
@@ -133,10 +136,11 @@ export class WriteProcessor {
     if (command.type === "role" && command.record.role === "primary") this.#promotionIndex = index;
   }
 
-  /** The origin of a tagged write repeats it when its term has ended, so no other term may have it. See `TaggedWrites`. */
+  /** The origin of a tagged write repeats it once its term has ended or its attempt is closed. See `TaggedWrites`. */
   #refusesTag(caller: Caller, bytes: Bytes): boolean {
     const { raft, machine } = this.#replica;
     if (termOfTag(bytes) !== raft.term) caller.refused("ErrWrongLeader", "The write is for another term");
+    else if (this.closedAttempts.has(bytes)) caller.refused("ErrWrongLeader", "The write was sent again");
     // A follower may have applied the new level before this leader.
     else if (machine.featureLevel < tagLevel) caller.refused("ErrBusy", "The upgrade is being finalized");
     else return false;

@@ -8,7 +8,7 @@
  * command. The state machine skips the tag.
  */
 import type { Bytes } from "../lib/bytes.ts";
-import { readU53 } from "../lib/codec.ts";
+import { ByteWriter, readU53 } from "../lib/codec.ts";
 import { headBytes, tagBytes, taggedVersion, writeNumber } from "./command-head.ts";
 
 const attemptOffset = headBytes + 8;
@@ -16,6 +16,12 @@ const termOffset = headBytes + 16;
 
 export function isTagged(command: Bytes): boolean {
   return command[0] === taggedVersion;
+}
+
+export function originOfBoot(bootId: string): Bytes {
+  const writer = new ByteWriter();
+  writer.id(bootId);
+  return writer.copy();
 }
 
 /** Returns a copy of an encoded command, with a tag. */

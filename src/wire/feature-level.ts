@@ -91,6 +91,9 @@ export const numbersLevel = 9;
 /** From this feature level on, a rotation can name the generation of the password that its sender has seen. */
 export const checkedRotationLevel = 10;
 
+/** A leader that supports this level closes the attempts of tagged commands on request, whatever the cluster's level is. */
+export const closedAttemptsLevel = 10;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

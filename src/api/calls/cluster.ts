@@ -1,4 +1,4 @@
-/** The calls that ask one server about itself or its copy of the data, and the finalization of an upgrade. */
+/** The calls that ask one server about itself or its copy of the data, and those that only a leader can grant. */
 
 import { method } from "../../rpc/method.ts";
 import { purgeLevel } from "../../wire/feature-level.ts";
@@ -119,5 +119,17 @@ export const clusterCalls = {
     needsUsers: true,
     isChange: () => true,
     audit: (level) => ({ level }),
+  }),
+  /**
+   * A member asks the leader of `term` to append none of its tagged commands up to this attempt any more (command-tag.ts).
+   * The answer is the leader's last index. Safe to repeat.
+   */
+  closeAttempts: declareCall({
+    id: method.closeAttempts,
+    request: struct({ term: varint, attempt: varint }),
+    response: varint,
+    permission: "index",
+    route: "local",
+    servers: ["member"],
   }),
 };

@@ -1,4 +1,5 @@
 import { ServiceError } from "../../api/service-error.ts";
+import { DecodeError } from "../../lib/codec.ts";
 import { isStale } from "../../rpc/request.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import type { MemberServices } from "../../service/services.ts";
@@ -45,6 +46,11 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
     usage: (request, caller) => caller.answerLater(services.usage.page(caller, request)),
     finalizeUpgrade: (level, caller) =>
       caller.answerLater(services.upgrades.finalize(level, caller.remainingMs)),
+    closeAttempts({ term, attempt }, caller) {
+      const { peer, bootId } = caller.source.context!;
+      if (peer === undefined) throw new DecodeError("only a member has attempts to close");
+      caller.answered(services.closedAttempts.close(bootId, term, attempt));
+    },
 
     members: (_, caller) => caller.answered(JSON.stringify(members.list())),
     changeMembers: (change, caller) => members.change(caller, change),

@@ -59,6 +59,7 @@ const requests: [string, number, string, number?][] = [
   ["finalizeUpgrade, level 7", 61, "07"],
   ["finalizeUpgrade, level 99", 61, "63"],
   ["memberStatuses", 63, ""],
+  ["closeAttempts, other term", 65, "7f01"],
   ["servers", 12, ""],
   ["unknown", 99, ""],
 ];

@@ -6,13 +6,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/tagged-writes.ts",
-      from: "this.#oldestTerm < this.#replica.driver.applied.term",
-      to: "this.#oldestTerm < this.#replica.raft.term",
-    },
-    {
-      file: "src/service/tagged-writes.ts",
-      from: "attempt.term >= applied.term",
-      to: "attempt.term >= this.#replica.raft.term",
+      from: "term < this.#replica.driver.applied.term",
+      to: "term < this.#replica.raft.term",
     },
   ],
   story: "unnoticedFailovers",

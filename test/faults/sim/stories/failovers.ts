@@ -47,8 +47,8 @@ class PatientClient {
     this.#call("Range", { key: "k1" }, () => {});
   }
 
-  awaitAnswers(): void {
-    this.#scene.until("each call succeeds", () => this.openCalls === 0, 5000);
+  awaitAnswers(msMax = 5000): void {
+    this.#scene.until("each call succeeds", () => this.openCalls === 0, msMax);
   }
 
   #call(method: string, request: object, done: (revision: number) => void): void {
@@ -137,6 +137,61 @@ export const writeOfEarlierTerm: Story = {
     scene.begin({ kind: "transfer", to: n1.place });
     scene.until("n1 leads again", () => n1.isLeader);
     scene.wait(1000);
+  },
+};
+
+export const shortOutages: Story = {
+  title:
+    "calls without a session succeed once, when a follower loses its packets or its connection to the leader",
+  world: { ...world, timings: defaultTimings },
+  script(scene, [n1, , n3]) {
+    const { net } = scene.world;
+    scene.elect(n1);
+    const [client, { term }] = [new PatientClient(scene, "p1", n3), scene.stateOf(n1)];
+    const ways = [
+      [n1.name, n3.name],
+      [n3.name, n1.name],
+    ];
+    for (const lost of [ways, [ways[0]], [ways[1]]])
+      for (const ms of [50, 400, 800, 3000]) {
+        callFor(scene, [client], 6);
+        for (const [from, to] of lost) net.cut(from, to, "silent");
+        callFor(scene, [client], 40);
+        scene.wait(ms - 40);
+        net.healAll();
+        client.awaitAnswers(10_000);
+        assert(
+          client.longestMs < ms + 1000,
+          `an outage of ${ms} ms costs ${Math.round(client.longestMs)} ms`,
+        );
+        client.longestMs = 0;
+        scene.wait(1000);
+      }
+    for (let afterMs = 1; afterMs < 8; afterMs++) {
+      callFor(scene, [client], afterMs);
+      net.reset(n1.name, n3.name);
+      client.awaitAnswers();
+      scene.wait(1000);
+    }
+    assert(scene.stateOf(n1).term === term, "the leader stays");
+  },
+};
+
+export const attemptOnOldConnection: Story = {
+  title: "a write that was repeated in the same term reaches the leader on its old connection",
+  world,
+  script(scene, [n1, , n3]) {
+    const { net } = scene.world;
+    scene.elect(n1);
+    const client = new PatientClient(scene, "p1", n3);
+    scene.wait(10);
+    net.clog(n3.name, n1.name, 1500);
+    client.put();
+    scene.wait(5);
+    net.unclog(n3.name, n1.name);
+    client.awaitAnswers();
+    assert(client.longestMs < 1500, "the repeat has overtaken the first attempt");
+    scene.wait(2000);
   },
 };
 
