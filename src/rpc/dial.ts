@@ -9,6 +9,7 @@ import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
 import type { SecuredDialer } from "./dial-credentials.ts";
 import { type Frame, frameKind } from "./frame.ts";
+import { awaitHandshakeTurn } from "./handshake-turns.ts";
 import { decodeHelloReply, encodeHello, type Hello, type HelloReply, noId } from "./hello.ts";
 import { acceptMessage, type ClusterKey, dialMessage, nonceBytes, type ProofExchange } from "./key-proof.ts";
 import { method } from "./method.ts";
@@ -39,8 +40,8 @@ export type DialOutcome<Context> =
 
 /**
  * Connects to an address and sends the hello, the first message on a connection. Calls `done` once with the outcome, in a
- * later iteration of the event loop and at most `timeoutMs` after this call. After `cancel`, `done` is not called any more.
- * When the dial succeeds, `owner` gets the events of the connection from then on.
+ * later iteration of the event loop and at most `timeoutMs` after the dial has got its turn (handshake-turns.ts). After
+ * `cancel`, `done` is not called any more. When the dial succeeds, `owner` gets the events of the connection from then on.
  */
 export function dial<Context>(
   env: { readonly net: SecuredDialer; readonly clock: Clock },
@@ -99,13 +100,18 @@ class Dial<Context> implements ConnectionOwner<Context> {
     this.#owner = owner;
     this.#options = options;
     this.#done = done;
-    this.#scope.after(timeoutMs, () => this.#timedOut(timeoutMs));
     this.#scope.onClose(() => {
       for (const attempt of this.#attempts.splice(0)) attempt.cancel();
     });
     this.#net = env.net;
     this.#address = address;
-    this.#attempt();
+    const begin = (): void => {
+      this.#scope.after(timeoutMs, () => this.#timedOut(timeoutMs));
+      this.#attempt();
+    };
+    if (hello.role === "client" && env.net.credentials?.tls !== undefined)
+      awaitHandshakeTurn(this.#scope, begin);
+    else begin();
   }
 
   cancel(): void {

@@ -23,6 +23,7 @@ import { libc } from "../libc.ts";
 import { setImmediate } from "../real-timers.ts";
 import { isCertifiedAddress } from "./certified-address.ts";
 import { reportEnding } from "./endings.ts";
+import { type Handshake, runHandshake } from "./handshake-budget.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
 export type SocketEvents = Pick<BunSocket, "onData" | "onDrain" | "onEnd" | "onHandshake" | "onClose">;
@@ -50,6 +51,9 @@ const probeInterval = new Int32Array([15]);
 /** Where the interval cannot be set, the probes begin so late that an outage rarely meets them. */
 const rareKeepAliveMs = 150_000;
 
+/** Far more than any first flight of TLS. */
+const earlyBytesMax = 64 * 1024;
+
 /** One TCP connection, which follows the rules of `Socket` in net.ts. */
 export class BunSocket implements Socket {
   readonly remote: string;
@@ -61,6 +65,8 @@ export class BunSocket implements Socket {
   #intercept: ((bytes: Bytes) => void) | undefined = undefined;
   /** The callback for the result of the TLS handshake in progress. Undefined if there is none. */
   #handshakeEnded: ((isComplete: boolean, error: unknown) => void) | undefined = undefined;
+  /** The handshake of an accepted connection, which may still wait for its time. */
+  #waiting: Handshake | undefined = undefined;
   #handler: SocketHandler | undefined;
   /** Whether `terminate` was called. After that, the only handler method that is still called is `closed`. */
   #isTerminated = false;
@@ -117,6 +123,7 @@ export class BunSocket implements Socket {
   shutdown(): void {
     if (this.#isTerminated) return;
     this.#isShutDown = true;
+    this.#dropWaiting();
     this.#isInside = true;
     this.#raw.shutdown();
     this.#isInside = false;
@@ -125,6 +132,7 @@ export class BunSocket implements Socket {
   terminate(): void {
     if (this.#isTerminated) return;
     this.#isTerminated = true;
+    this.#dropWaiting();
     this.#isInside = true;
     this.#raw.terminate();
     this.#isInside = false;
@@ -198,7 +206,13 @@ export class BunSocket implements Socket {
           ),
         }),
       };
-      this.#upgrade(context, rules, { isServer: true, initialData: first });
+      // A client sends little or nothing before it has an answer.
+      this.#intercept = (more) => {
+        first = concatBytes([first, more]);
+        if (first.length > earlyBytesMax) this.terminate();
+      };
+      this.#waiting = { run: () => this.#upgrade(context, rules, { isServer: true, initialData: first }) };
+      runHandshake(this.#waiting);
     };
   }
 
@@ -209,6 +223,7 @@ export class BunSocket implements Socket {
   #upgrade(context: TlsContext, rules: Bun.TLSOptions, side: { isServer?: true; initialData?: Bytes }): void {
     const tls = { ...rules, secureContext: context.secureContext.context };
     const ended = this.#handshakeEnded;
+    this.#dropWaiting();
     this.#intercept = () => {};
     // Bun may report a failed handshake synchronously, inside `upgradeTLS`. Defer the callback to avoid reentrancy.
     const fail = (error: unknown) => void setImmediate(() => ended?.(false, error));
@@ -228,6 +243,11 @@ export class BunSocket implements Socket {
       this.onHandshake(false, error);
     }
     this.#isInside = false;
+  }
+
+  #dropWaiting(): void {
+    if (this.#waiting !== undefined) this.#waiting.run = undefined;
+    this.#waiting = undefined;
   }
 
   #problemOfDialler(context: TlsContext, error: unknown): string | undefined {
@@ -293,10 +313,12 @@ export class BunSocket implements Socket {
   }
 
   onEnd(): void {
+    this.#dropWaiting();
     reportEnding(() => this.#isTerminated || this.#handler?.ended());
   }
 
   onClose(error: Error | undefined): void {
+    this.#dropWaiting();
     // Report the close later if the handler is not set yet, or if this event fired inside a call such as `write`
     // (`#isInside`). The handler must not run during such a call.
     const report = (): void => reportEnding(() => this.#closed(error));
