@@ -4,7 +4,7 @@ export const tokenLifeMs = 3_600_000;
  * The leader replaces the key that signs login tokens after this many ms. Tokens signed with the previous key stay valid.
  */
 export const signingKeyLifeMs = 24 * tokenLifeMs;
-/** The maximum number of passwords queued for hashing: one for each user. They are hashed one at a time. */
+/** The maximum number of passwords queued for hashing: one for each user. */
 export const hashesMax = 4096;
 /** An IP address counts as guessing after this many wrong passwords, until it has sent none for `delayMsMax`. */
 export const addressFailuresMax = 8;

@@ -8,7 +8,7 @@ import {
 } from "./access-limits.ts";
 
 export interface HashJob {
-  /** Starts hashing the password. When the hash is finished, the code that added the job must call `HashQueue.next`. */
+  /** Starts hashing the password. When the hash is finished, the code that added the job must call `HashQueue.ended`. */
   readonly run: () => void;
   /**
    * Called instead of `run` if the queue rejects the job when it is added, or later evicts it to make room for another job.
@@ -17,28 +17,43 @@ export interface HashJob {
 }
 
 /**
- * The queue of passwords that wait to be hashed with argon2id. One job runs at a time, and the clients' IP addresses are
- * served round-robin. When the queue is full, it drops a job of the address with the most jobs. This way, a flood of
- * requests from a few addresses cannot block the logins from other addresses.
+ * The queue of passwords that wait to be hashed with argon2id. The clients' IP addresses are served round-robin. When the
+ * queue is full, it drops a job of the address with the most jobs. This way, a flood of requests from a few addresses cannot
+ * block the logins from other addresses.
+ *
+ * Each right password lets one more job run at once, and a wrong one goes back to a single job. So the logins after a
+ * restart get the spare processors, and a flood of guesses does not.
  */
 export class HashQueue {
   /** The waiting jobs of each client IP address. The first entry of the map is the address that is served next. */
   readonly #waiting = new Map<string, HashJob[]>();
   /** The number of waiting jobs. */
   #count = 0;
-  #isRunning = false;
+  #running = 0;
+  #concurrency = 1;
   /** The recent wrong passwords of each address, the oldest first. */
   readonly #failures = new Map<string, { readonly count: number; readonly atMs: number }>();
   readonly #clock: Clock;
+  readonly #concurrencyMax: () => number;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, concurrencyMax: () => number) {
     this.#clock = clock;
+    this.#concurrencyMax = concurrencyMax;
+  }
+
+  /** Call when a job has finished. `isRight` is undefined unless it has checked a password of `host`. */
+  ended(host: string, isRight?: boolean): void {
+    this.#running--;
+    if (isRight !== undefined)
+      this.#concurrency = isRight ? Math.min(this.#concurrency + 1, this.#concurrencyMax()) : 1;
+    this.#startJobs();
+    if (isRight === false) this.#failed(host);
   }
 
   /**
    * Counts a wrong password. After too many, the address may queue only `addressHashesMax` jobs, and the rest are dropped.
    */
-  failed(host: string): void {
+  #failed(host: string): void {
     const count = this.#failuresOf(host) + 1;
     this.#failures.delete(host);
     this.#failures.set(host, { count, atMs: this.#clock.monotonicMs() });
@@ -55,19 +70,18 @@ export class HashQueue {
     this.#waiting.set(host, jobs);
     jobs.push(job);
     if (++this.#count > hashesMax) this.#dropFromLongest();
-    else if (!this.#isRunning) this.next();
+    else this.#startJobs();
   }
 
-  /** Starts the next job, if one waits. */
-  next(): void {
-    const [first] = this.#waiting;
-    this.#isRunning = first !== undefined;
-    if (first === undefined) return;
-    const [host, jobs] = first;
-    this.#waiting.delete(host);
-    if (jobs.length > 1) this.#waiting.set(host, jobs);
-    this.#count--;
-    jobs.shift()!.run();
+  #startJobs(): void {
+    while (this.#running < this.#concurrency && this.#count > 0) {
+      const [host, jobs] = this.#waiting.entries().next().value!;
+      this.#waiting.delete(host);
+      if (jobs.length > 1) this.#waiting.set(host, jobs);
+      this.#count--;
+      this.#running++;
+      jobs.shift()!.run();
+    }
   }
 
   /** Removes all waiting jobs, without calling their `drop` callbacks. */

@@ -30,8 +30,8 @@ const busy: Problem = {
 const decoyHash = `$argon2id$v=19$m=19456,t=2,p=1$${"A".repeat(43)}$${"A".repeat(43)}`;
 
 /**
- * Hashes and verifies passwords with argon2id, one at a time, so that logins never use more than one thread and 19 MiB.
- * Caches successful checks, so that repeated logins are fast. Throttles logins after wrong passwords.
+ * Hashes and verifies passwords with argon2id, as many at once as `HashQueue` allows. Caches successful checks, so that
+ * repeated logins are fast. Throttles logins after wrong passwords.
  */
 export class PasswordChecks {
   readonly #clock: Clock;
@@ -57,7 +57,7 @@ export class PasswordChecks {
 
   constructor(clock: Clock, passwords: Passwords) {
     this.#clock = clock;
-    this.#queue = new HashQueue(clock);
+    this.#queue = new HashQueue(clock, passwords.concurrencyMax ?? (() => 1));
     this.#passwords = passwords;
   }
 
@@ -65,7 +65,7 @@ export class PasswordChecks {
     this.#queue.add(host, {
       run: () =>
         this.#passwords.hash(password, (hash) => {
-          this.#queue.next();
+          this.#queue.ended(host);
           done(hash ?? busy);
         }),
       drop: () => done(busy),
@@ -105,10 +105,9 @@ export class PasswordChecks {
     this.#queue.add(host, {
       run: () =>
         this.#verify(password, { hash, generation: user?.generation ?? 0 }, user?.older, (verdict) => {
-          this.#queue.next();
+          this.#queue.ended(host, verdict === undefined ? undefined : verdict !== false);
           this.#following.delete(pair);
           this.#followingCount -= later.length;
-          if (verdict === false) this.#queue.failed(host);
           if (typeof verdict === "number" && user !== undefined) {
             this.#digests.set(
               user,
@@ -144,7 +143,7 @@ export class PasswordChecks {
     });
   }
 
-  /** Called when the node stops. Drops the queued password jobs, and lets the running one finish. */
+  /** Called when the node stops. Drops the queued password jobs, and lets the running ones finish. */
   stop(): void {
     this.#queue.clear();
     for (const later of this.#following.values()) later.length = 0;

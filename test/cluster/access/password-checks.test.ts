@@ -71,6 +71,28 @@ test("a flood of wrong passwords gets a growing delay, which holds for one user 
   expect(attempt("ann", "right", "evil").verdict).toContain("Too many wrong passwords");
 });
 
+test("right passwords are checked in parallel up to the limit, and wrong ones one at a time", () => {
+  const clock = new ManualClock();
+  const checks = new PasswordChecks(clock, { ...quickPasswords(clock), concurrencyMax: () => 4 });
+  let users = 0;
+  const msFor = (count: number, password: string) => {
+    const beganMs = clock.monotonicMs();
+    const endsMs = [];
+    for (let at = 0; at < count; at++) {
+      const name = `user${users++}`;
+      const done = () => endsMs.push(clock.monotonicMs() - beganMs);
+      checks.check({ name, user: { ...ann, name }, password, host: name, done });
+    }
+    clock.run(10_000);
+    expect(endsMs).toHaveLength(count);
+    return endsMs.at(-1);
+  };
+  // A hash takes 20 ms. The first rounds run 1, 2 and then 4 of them.
+  expect(msFor(1 + 2 + 4 * 10, "right")).toBe(12 * 20);
+  expect(msFor(4 + 40, "wrong")).toBe(41 * 20);
+  expect(msFor(1 + 2 + 4, "right")).toBe(3 * 20);
+});
+
 test("many clients with the same password cost one hash", () => {
   const { clock, startsMs, attempt } = scene();
   const outcomes = Array.from({ length: 64 }, () => attempt("ann", "right", "home"));
