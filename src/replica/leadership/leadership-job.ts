@@ -61,6 +61,8 @@ export class LeadershipJob implements BackgroundJob {
   #missed: { readonly voter: NodeId; readonly atMs: number } | undefined;
   /** The last attempt that was logged, with its term. */
   #logged = "";
+  /** The voters whose answer `awaitReports` lacks. They may hang, although they were heard a moment ago. */
+  #unanswered = new Set<NodeId>();
 
   constructor(parts: Neighbours) {
     this.#parts = parts;
@@ -114,13 +116,15 @@ export class LeadershipJob implements BackgroundJob {
   fitnessOf(id: NodeId): Fitness {
     const { clock, reports } = this.#parts;
     const { faults = [], atMs = 0 } = reports.all.get(id)?.report ?? {};
-    return faults.length > 0 && clock.monotonicMs() - atMs < evidenceMs ? fitnessWith(faults) : "fit";
+    if (faults.length > 0 && clock.monotonicMs() - atMs < evidenceMs) return fitnessWith(faults);
+    return this.#unanswered.has(id) ? "impaired" : "fit";
   }
 
   /** Resolves when `fitnessOf` is up to date. A healthy leader has no fresh reports, because it asks almost never. */
   async awaitReports(): Promise<void> {
     const { clock, reports } = this.#parts;
     const asked = new Set(this.#candidates);
+    this.#unanswered = asked;
     for (const id of asked) void reports.ask(id, true).then(() => asked.delete(id));
     await pollUntil(clock, () => asked.size === 0, 1, reportsMsMax);
   }

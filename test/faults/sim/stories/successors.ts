@@ -62,6 +62,19 @@ export const shutdownBesideCorruptMember: Story = {
   },
 };
 
+export const shutdownBesidePausedMember: Story = {
+  title:
+    "a leader that shuts down does not hand over to a member that has ignored its request for the status",
+  // With three members, the shutdown would leave no quorum that runs.
+  world: five,
+  script(scene, [n1]) {
+    const [paused, ...fit] = followersOf(scene, n1);
+    paused.pause(2000);
+    expectHandOver(scene, fit, shutDown(scene));
+    scene.wait(2000);
+  },
+};
+
 export const shutdownWithoutFitMember: Story = {
   title: "a leader that shuts down still hands over if each member has a fault",
   script(scene, [n1]) {
