@@ -339,6 +339,8 @@ const statusFields = {
   isDamaged: flagField,
   /** Why the member should not lead, such as `disk-full`. Absent if nothing speaks against it. */
   leadershipFaults: list(textField),
+  /** The election timeout in force: after this silence at the earliest, the member would replace its leader. */
+  electionTimeoutMs: numberField,
   counters: record<NodeCounters>(counterFields),
   /** All that is wrong with the member, as it judges itself. */
   conditions: list(record<HealthCondition>(conditionFields)),

@@ -614,6 +614,11 @@ export class Raft {
     return { term, isLeader, leader, log: this.#log, acceptedIndex, readContext };
   }
 
+  /** For how long a leader must be silent, at least, before this node would replace it. */
+  get electionTimeoutTicks(): number {
+    return this.#early.timeoutTicks ?? this.#options.electionTicksMin;
+  }
+
   #hearsLeader(): boolean {
     const earlyTicks = this.#role === "follower" ? this.#early.timeoutTicks : undefined;
     return this.#leader !== undefined && this.#timer.elapsed < (earlyTicks ?? this.#options.electionTicksMin);

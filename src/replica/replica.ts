@@ -426,6 +426,10 @@ export class Replica extends MemberContext {
     );
   }
 
+  get electionTimeoutMs(): number {
+    return this.raft.electionTimeoutTicks * this.config.timings.tickMs;
+  }
+
   /** How long a durable write usually takes, in ms. A timeout that spans such writes grows with it. */
   get writeMs(): number {
     return this.raft.writeTicks * this.config.timings.tickMs;

@@ -104,6 +104,7 @@ function reportMember(node: Node): StatusReport {
     scrubBytes: scrub.progress?.total,
     isDamaged: scrub.damage && true,
     leadershipFaults: faults.length > 0 ? faults : undefined,
+    electionTimeoutMs: node.replica.electionTimeoutMs,
     watches: node.requests.watches.count,
     standby: node.services.standby.status(),
     reserved: node.services.members.reserved,

@@ -393,6 +393,8 @@ declare const statusFields: {
     isDamaged: Optional<true>;
     /** Why the member should not lead, such as `disk-full`. Absent if nothing speaks against it. */
     leadershipFaults: Optional<readonly string[]>;
+    /** The election timeout in force: after this silence at the earliest, the member would replace its leader. */
+    electionTimeoutMs: Optional<number>;
     counters: Optional<NodeCounters>;
     /** All that is wrong with the member, as it judges itself. */
     conditions: Optional<readonly HealthCondition[]>;

@@ -28,6 +28,11 @@ function writeRaft(out: Exposition, { replica, outages, requestMeter: requests }
   out.gauge("term", "The Raft term of this node.", term);
   out.counter("leader_changes_total", "Terms in which this node knew a leader.", outages.leaderChanges);
   out.counter("elections_total", "Elections in which this node was a candidate.", meter.elections);
+  out.gauge(
+    "election_timeout_seconds",
+    "The shortest silence after which this node would replace its leader.",
+    replica.electionTimeoutMs / 1000,
+  );
   out.gauge("commit_index", "The last log entry that is known to be committed.", commit);
   out.gauge("applied_index", "The last log entry that this node has applied.", applied.index);
   out.counter("proposals_applied_total", "Log entries that this node has applied.", meter.appliedEntries);

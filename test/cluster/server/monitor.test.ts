@@ -39,6 +39,14 @@ test("a server that waits for the others is live and not ready", () => {
   expect(metric(machine, "has_leader")).toBe(0);
 });
 
+test("the status and the metrics show the election timeout in force", async () => {
+  const { world, client, followers } = await cluster();
+  const { electionMinMs } = followers[0].config.timings;
+  const statuses = await world.wait(client.status());
+  expect(statuses.map(({ electionTimeoutMs }) => electionTimeoutMs)).toEqual(Array(3).fill(electionMinMs));
+  expect(metric(followers[0], "election_timeout_seconds")).toBe(electionMinMs / 1000);
+});
+
 test("the metrics count each request once, by its kind, and name no key", async () => {
   const { world, leader, client } = await cluster();
   const counts = () =>

@@ -305,7 +305,9 @@ export const lateHeartbeat: Story = {
     scene.elect(all[0]);
     // Heartbeats are 100 ms apart, and this pause begins with one.
     scene.see(/n1→n2 heartbeat term/);
+    assert(scene.world.coreOf(all[1]).electionTimeoutTicks === 40, "the short timeout is in force");
     assert(!isReplacedInPause(scene, all, 350), "a short pause causes no election");
+    assert(scene.world.coreOf(all[1]).electionTimeoutTicks === 100, "the long timeout is in force");
     assert(!isReplacedInPause(scene, all, 700), "no early election follows a late heartbeat");
   },
 };
