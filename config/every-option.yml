@@ -32,6 +32,11 @@ servers: ["127.0.0.1:5001"]
 ## The local address for members, or a list of them. Default: this server's ip and peerPort.
 # peerListen: null
 
+## What the main port speaks: native, and any of http and etcd. [native] keeps the other two off it. Without secure:
+## true, it speaks another one only if it is on loopback, and that protocol has its own port there. Default: all three
+## with secure: true. Since 0.17.0.
+# protocols: null
+
 ## The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form http: 8001 listens
 ## on loopback, and http: HOST:PORT on that address.
 # http:
@@ -45,7 +50,8 @@ servers: ["127.0.0.1:5001"]
 #   connections: 1000000
 
 ## The port for etcd's API (docs/etcd.md). It uses the setting tls. The short form etcd: 2379 listens on loopback, and
-## etcd: HOST:PORT on that address.
+## etcd: HOST:PORT on that address. These settings also apply to etcd's API on the main port, for which a secure
+## server needs no listen.
 # etcd:
 ##   An address such as 127.0.0.1:2379, or URLs with http, https, unix or unixs. Only https and unixs use tls then.
 ##   Default: no etcd port.

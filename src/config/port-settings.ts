@@ -23,6 +23,7 @@ export function readPorts(
   own: ListedServer | undefined,
   areForPeers: boolean,
   hasTls: boolean,
+  hasEtcdOnMainPort: boolean,
 ): Pick<ServerConfig, "listen" | "peerListen" | "morePeerListen" | "http" | "etcd" | "metrics"> {
   const peerAddress = own && (areForPeers || own.peerPort !== undefined) ? peerAddressOf(own) : undefined;
   if (peerListen !== undefined && own !== undefined && peerAddress === undefined) {
@@ -31,7 +32,7 @@ export function readPorts(
   }
   const taken = [areForPeers ? [] : (listen ?? own ?? []), peerListen ?? peerAddress ?? [], more].flat();
   const http = readHttp(file, taken);
-  const etcd = readEtcd(file, taken, hasTls);
+  const etcd = readEtcd(file, taken, hasTls, hasEtcdOnMainPort);
   const metrics = readMetrics(file, taken, hasTls);
   return {
     ...(http && { http }),
@@ -59,16 +60,22 @@ function readHttp(file: Mapping, taken: Address[]): HttpSettings | undefined {
   return { listen, hosts: [], ...values };
 }
 
-function readEtcd(file: Mapping, taken: Address[], hasTls: boolean): EtcdSettings | undefined {
+function readEtcd(
+  file: Mapping,
+  taken: Address[],
+  hasTls: boolean,
+  isOnMainPort: boolean,
+): EtcdSettings | undefined {
   const [from, { keys }] = [file.mapping("etcd"), serverSettings.etcd];
   const { listen, ...values } = readSection(from, keys);
-  if (!from.has("listen") && checkSection(from, keys))
+  const lacksPort = !from.has("listen") && checkSection(from, keys);
+  if (lacksPort && (!isOnMainPort || ["httpListen", "connections"].some((key) => from.has(key))))
     from.refuse("listen", "nothing", "HOST:PORT, such as 127.0.0.1:2379");
   take(from, "listen", taken, hasTls, listen);
   take(from, "httpListen", taken, hasTls, values.httpListen);
   if (values.walDir !== undefined && !values.importDataDir)
     from.refuse("walDir", values.walDir, "it only with etcd.importDataDir");
-  return listen && { listen, ...values };
+  return lacksPort ? { listen: [], ...values } : listen && { listen, ...values };
 }
 
 function readMetrics(file: Mapping, taken: Address[], hasTls: boolean): MetricsSettings | undefined {

@@ -16,6 +16,7 @@ import {
 import { defaultHistory, defaultLimits, defaultTimings, shortTimings } from "./defaults.ts";
 import { refuseEmptySettings } from "./empty-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
+import { type MainPortConfig, mainPortProtocolsOf, possibleProtocolsOf } from "./main-port.ts";
 import { defaultLimitsFor } from "./memory-defaults.ts";
 import { readOwnPlace } from "./own-place.ts";
 import { readPorts } from "./port-settings.ts";
@@ -61,6 +62,7 @@ export function parseServerConfig(
     servers?.[me ?? -1],
     areForPeers,
     "tls" in security || values.secure === true,
+    values.secure === true && values.protocols?.includes("etcd") !== false,
   );
   checkSecure(file, values, areForPeers);
   const membership = readOptional(file, "membership");
@@ -86,7 +88,13 @@ export function parseServerConfig(
     file.refuse("rejoin", "true", wanted);
   }
   refuseEmptySettings(file);
-  checkTracing(file.mapping("tracing"), ports.etcd !== undefined || ports.http !== undefined);
+  const mainPort = me !== undefined && servers?.[me] ? { servers, me, ...values, ...ports } : undefined;
+  if (mainPort) checkProtocols(file, mainPort);
+  const isMainPortTraced = mainPort !== undefined && mainPortProtocolsOf(mainPort).length > 0;
+  checkTracing(
+    file.mapping("tracing"),
+    ports.etcd !== undefined || ports.http !== undefined || isMainPortTraced,
+  );
   const ignored = [...unknownVariables(given, problems), ...otelWarnings(given)];
   problems.throwIfAny();
   for (const [name, value] of Object.entries(sections))
@@ -119,6 +127,19 @@ function readBackup(from: Mapping): BackupSettings | undefined {
     if (key in values && !hasScheme(to))
       from.refuse(key, "it with a directory as backup.to", "it only with an s3:// address");
   return { to, ...values };
+}
+
+function checkProtocols(file: Mapping, config: MainPortConfig): void {
+  const { protocols = ["native"] } = config;
+  if (!protocols.includes("native"))
+    file.refuse("protocols", "a list without native", "native in it, because members and commands use that");
+  for (const name of protocols)
+    if (name !== "native" && !possibleProtocolsOf(config).includes(name))
+      file.refuse(
+        "protocols",
+        name,
+        `it only with secure: true; an open server needs the setting ${name} for that`,
+      );
 }
 
 function checkTracing(from: Mapping, hasTracedPort: boolean): void {

@@ -22,6 +22,7 @@ const { by, inMs, flag, path, whole, size, duration, word, list, scalar } = sett
 const [KiB, MiB, GiB] = [1024, 1024 ** 2, 1024 ** 3];
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
 const logLevels = ["error", "warn", "info", "debug"] as const;
+const protocols = ["native", "http", "etcd"] as const;
 const names = list("a list of names", (text) => text || undefined);
 const hosts = list("a list of host names or IP addresses", (text) => isHost(text) ? canonicalHost(text) : undefined);
 const label = scalar("a text that is not empty", (value) => String(value ?? "") || undefined);
@@ -283,12 +284,17 @@ export const serverSettings = {
   peerListen: { is: peerAddresses, fields: ["peerListen", "morePeerListen"], unset: "this server's ip and peerPort",
     without: "this server's ip and peerPort",
     about: "The local address for members, or a list of them." },
+  protocols: { is: list("a list of native, http and etcd", (text) => protocols.find((name) => name === text)),
+    since: "0.17.0", unset: "all three with secure: true", without: "that the main port speaks all protocols",
+    about: "What the main port speaks: native, and any of http and etcd. [native] keeps the other two off it. Without " +
+      "secure: true, it speaks another one only if it is on loopback, and that protocol has its own port there." },
   http: { keys: http, example: "8001",
     about: "The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form " +
       "http: 8001 listens on loopback, and http: HOST:PORT on that address." },
   etcd: { keys: etcd, example: "2379",
     about: "The port for etcd's API (docs/etcd.md). It uses the setting tls. The short form etcd: 2379 listens on " +
-      "loopback, and etcd: HOST:PORT on that address." },
+      "loopback, and etcd: HOST:PORT on that address. These settings also apply to etcd's API on the main port, for " +
+      "which a secure server needs no listen." },
   secure: { is: flag, since: "0.16.0", unset: "none; it is required beyond loopback", without: "an open server",
     about: "With true, all traffic is encrypted and every client must log in, which needs only clusterKey " +
       "(docs/security.md). With false, whoever reaches a port may use it, unless tls or authentication restricts that." },

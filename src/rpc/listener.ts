@@ -21,6 +21,7 @@ import {
 import { KeepAlive } from "./keep-alive.ts";
 import { Account, type Ledger } from "./memory/ledger.ts";
 import { PortGuard, type PortSecurity } from "./port-guard.ts";
+import { ProtocolSwitch } from "./protocol-switch.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
 import { ReadBudget, type ReadBudgetOptions } from "./read-budget.ts";
 import {
@@ -62,6 +63,14 @@ export interface ListenerOwner<Context> extends ConnectionOwner<Context> {
   greet(hello: Hello, connection: Connection<Context>): Greeting;
   /** Logs that a connection was refused, or was closed for invalid input or for exceeding a limit. */
   log(line: string): void;
+}
+
+/** Takes the connections of HTTP/1.1 and HTTP/2 that arrive at a native port. */
+export interface HttpAcceptor {
+  /** The protocols that a TLS handshake offers, the preferred one first. */
+  readonly alpn: readonly string[];
+  /** Must refuse the socket if there is a `problem`, or if it lacks the TLS that the port's clients need. */
+  accept(socket: Socket, problem: string | undefined): SocketHandler;
 }
 
 export interface ListenerOptions {
@@ -115,6 +124,8 @@ export interface ListenerOptions {
 export class Listener<Context = unknown> {
   /** How many connections were dropped or refused for lack of room. */
   limitHits = 0;
+  /** Set if the port also speaks HTTP. */
+  http: HttpAcceptor | undefined = undefined;
   readonly #env: { readonly net: Net; readonly clock: Clock };
   readonly #options: ListenerOptions;
   readonly #linkOptions: LinkOptions;
@@ -249,12 +260,41 @@ export class Listener<Context = unknown> {
     this.#connections.set(connection, timer);
     this.#unaccepted.add(connection);
     const reject = (why: string): void => this.#refuse(connection, refuse("credentials", why));
-    if (problem === undefined) this.#guard.accept(socket, reject);
-    else reject(problem);
+    let handler: SocketHandler = connection.link;
+    if (problem !== undefined) reject(problem);
+    else if (this.http === undefined || socket.isInProcess) this.#guard.accept(socket, reject);
+    else handler = this.#acceptAnyProtocol(socket, connection, this.http, reject);
     if (this.#closing !== undefined) connection.terminate({ cause: "refused", text: "the node is stopping" });
     else if (this.#connections.size > this.#connectionsMax) this.makeRoom();
     this.#options.accepted?.();
-    return connection.link;
+    return handler;
+  }
+
+  /** Does the TLS handshake for all protocols. A rejected client is told why once its protocol is known. */
+  #acceptAnyProtocol(
+    socket: Socket,
+    connection: Connection<Context>,
+    http: HttpAcceptor,
+    reject: (why: string) => void,
+  ): SocketHandler {
+    const { link } = connection;
+    let problem: string | undefined;
+    const rejected = (why: string, canHear?: boolean): void => {
+      if (!canHear) return reject(why);
+      problem = why;
+      socket.hearRejected?.();
+    };
+    this.#guard.accept(socket, rejected, http.alpn);
+    return new ProtocolSwitch(link, (isHttp) => {
+      if (!connection.isOpen) return link;
+      // The key holder's server name is exempt from client certificates, and only the native protocol can prove the key.
+      if (isHttp && !socket.isNamed) {
+        link.closed("it speaks HTTP");
+        return http.accept(socket, problem);
+      }
+      if (problem !== undefined) reject(problem);
+      return link;
+    });
   }
 
   get #connectionsMax(): number {

@@ -49,16 +49,20 @@ export class PortGuard<Context> {
 
   /**
    * If this port has TLS settings, allows a new connection to start a TLS handshake. Calls `rejected` if the handshake
-   * fails or the certificate is not accepted.
+   * fails or the certificate is not accepted. `alpn` are the protocols that the handshake offers.
    */
-  accept(socket: Socket, rejected: (text: string) => void): void {
+  accept(
+    socket: Socket,
+    rejected: (text: string, canHear?: boolean) => void,
+    alpn?: readonly string[],
+  ): void {
     const { tls, derived } = this.#security;
     const named =
-      derived && tls?.role === "client"
+      derived && tls?.role !== "peer"
         ? { serverName: keyHolderServerName, context: derived.context }
         : undefined;
     const files = tls?.files ?? derived;
-    if (files !== undefined) socket.acceptTls?.(files.context, rejected, undefined, named);
+    if (files !== undefined) socket.acceptTls?.(files.context, rejected, alpn, named);
   }
 
   /**

@@ -3,7 +3,7 @@ import type { BudgetedPort, PortShare } from "../rpc/port-share.ts";
 interface Account {
   /** The number of connections that are reserved for this port alone. */
   readonly own: number;
-  readonly wanted: number;
+  readonly wanted: () => number;
   port?: BudgetedPort;
 }
 
@@ -23,16 +23,16 @@ export class ConnectionBudget {
     return Object.fromEntries([...this.#accounts].map(([name, { port }]) => [name, port?.limitHits ?? 0]));
   }
 
-  open(name: string, own: number, wanted: number): Required<PortShare> {
+  open(name: string, own: number, wanted: () => number): Required<PortShare> {
     this.#accounts.set(name, { own, wanted });
     return this.shareOf(name);
   }
 
   /** A port that the server does not have gets no connections. */
   shareOf(name: string): Required<PortShare> {
-    const account = this.#accounts.get(name) ?? { own: 0, wanted: 0 };
+    const account = this.#accounts.get(name) ?? { own: 0, wanted: () => 0 };
     return {
-      max: () => Math.min(account.wanted, account.own + this.#common - this.keptFrom(name)),
+      max: () => Math.min(account.wanted(), account.own + this.#common - this.keptFrom(name)),
       join: (port) => {
         account.port = port;
       },

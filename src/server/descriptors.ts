@@ -5,6 +5,7 @@
 
 import type { ServerConfig } from "../config/config.ts";
 import { httpConnectionsMin } from "../config/connections.ts";
+import { type MainPortConfig, mainPortProtocolsOf } from "../config/main-port.ts";
 import type { Env } from "../env/env.ts";
 import { openTablesMaxOf } from "../env/tables/open-tables.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -52,13 +53,15 @@ export interface Descriptors {
 
 /**
  * Decides at startup how many descriptors each side port owns, and how many are `common` to all ports. The native ports own
- * the rest. If there are few, all get equal shares, but a side port never fewer than `httpConnectionsMin`.
+ * the rest. If there are few, all get equal shares, but a side port never fewer than `httpConnectionsMin`. HTTP on the
+ * main port owns at most that many (`main`), and borrows the rest, so that it costs the native clients nothing while unused.
  */
 export function descriptorsOf(
   limit: number | undefined,
-  config: Pick<ServerConfig, "servers" | SidePort["name"]>,
+  config: MainPortConfig & Pick<ServerConfig, SidePort["name"]>,
 ): Required<Descriptors> & {
   readonly sidePorts: readonly (SidePort & { readonly own: number })[];
+  readonly main: number;
   readonly common: number;
 } {
   const others = config.servers.length - 1;
@@ -71,7 +74,16 @@ export function descriptorsOf(
     own: Math.max(httpConnectionsMin, Math.min(port.connections, share, ownMax)),
   }));
   const side = sidePorts.reduce((sum, { own }) => sum + own, 0);
-  return { limit, others, sidePorts, side, common: Math.max(0, spare - side - ownMax) };
+  const speaksHttp = mainPortProtocolsOf(config).length > 0;
+  const main = speaksHttp ? Math.max(0, Math.min(httpConnectionsMin, spare - side - clientsMin)) : 0;
+  return {
+    limit,
+    others,
+    sidePorts,
+    side: side + main,
+    main,
+    common: Math.max(0, spare - side - main - ownMax),
+  };
 }
 
 /** Returns the limit on incoming connections: `wanted`, or less if the process has too few file descriptors. */

@@ -9,6 +9,7 @@
  */
 import { configBytesMax } from "../config/config.ts";
 import { GivenSettings } from "../config/given-settings.ts";
+import { mainPortProtocolsOf } from "../config/main-port.ts";
 import { parseServerConfig } from "../config/server-config.ts";
 import { homeDirectory, readConfigFile } from "../env/disk/read-config-file.ts";
 import { memoryLimit } from "../env/memory-limit.ts";
@@ -29,7 +30,8 @@ const optionalParts = ["http", "etcd", "backup"] as const;
  * configuration. Resolves when the server listens, and rejects with a KvraftError when it cannot start.
  *
  * The settings `http`, `etcd` and `backup` count only if the option of the same name is true. Without the option, `http`
- * and `etcd` cause a warning, and `backup` is refused.
+ * and `etcd` cause a warning, and `backup` is refused. The main port of a secure server speaks HTTP and etcd's API unless
+ * that option is false, or the setting `protocols` omits it.
  *
  * The server shares the event loop with the program. While the program blocks the loop, the server does not answer.
  */
@@ -41,9 +43,13 @@ export async function startKVServer(
 ): Promise<KVServer> {
   const given = new GivenSettings({}, new Map(), "", homeDirectory(), memoryLimit());
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
-  const obeyed = { ...config };
+  const protocols = (config.protocols ?? ["native", "http", "etcd"]).filter(
+    (name) => name === "native" || options[name] !== false,
+  );
+  const obeyed = { ...config, ...((options.http === false || options.etcd === false) && { protocols }) };
+  const onMainPort: readonly string[] = mainPortProtocolsOf(obeyed);
   for (const part of optionalParts) {
-    if (options[part] === true && config[part] === undefined)
+    if (options[part] === true && config[part] === undefined && !onMainPort.includes(part))
       warnings.push(`${path}: {${part}: true} starts nothing, because the file has no setting ${part}`);
     if (options[part] === true || config[part] === undefined) continue;
     delete obeyed[part];

@@ -13,6 +13,7 @@ import { pollUntil, withTimeout } from "../env/tasks/waits.ts";
 import { inDialect, type KvraftError } from "../lib/error.ts";
 import { readResetMark } from "../offline/reset-mark.ts";
 import { type OwnServer, ownServer } from "../replica/members/profile.ts";
+import type { HttpAcceptor } from "../rpc/listener.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
 import { Services } from "../service/services.ts";
 import type { OpenSource } from "../standby/source.ts";
@@ -265,6 +266,11 @@ export class KVServer {
   closeAtStop(close: () => Promise<void>, drain?: () => Promise<void>): void {
     if (drain !== undefined) this.#drains.push(drain);
     this.#otherPortsClosed.push(this.#portsClosed.promise.then(close));
+  }
+
+  /** @internal Gives `http` the connections of HTTP that arrive at the main port. */
+  acceptHttp(http: HttpAcceptor): void {
+    this.#ports.acceptHttp(http);
   }
 
   /**

@@ -3,6 +3,7 @@ import { distinctUrlsOf, formatListenUrl, formatListenUrls, type ListenUrl } fro
 import { isPeerless } from "../address/member-url.ts";
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import { unlimitedConnections } from "../config/connections.ts";
+import { mainPortProtocolsOf } from "../config/main-port.ts";
 import { allClientBytesFor } from "../config/memory-defaults.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
@@ -11,7 +12,7 @@ import { KvraftError } from "../lib/error.ts";
 import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
-import { Listener, type ListenerOptions, type ListenerOwner } from "../rpc/listener.ts";
+import { type HttpAcceptor, Listener, type ListenerOptions, type ListenerOwner } from "../rpc/listener.ts";
 import { Ledger } from "../rpc/memory/ledger.ts";
 import type { BudgetedPort, PortShare } from "../rpc/port-share.ts";
 import { otherConnectionsMax } from "../rpc/wire-limits.ts";
@@ -63,7 +64,7 @@ export class ServerPorts implements BudgetedPort {
   constructor(options: ServerPortsOptions, owner: ListenerOwner<ConnectionInfo>) {
     this.#options = options;
     this.#owner = owner;
-    const { sidePorts, side, common, ...descriptors } = descriptorsOf(
+    const { sidePorts, side, main, common, ...descriptors } = descriptorsOf(
       options.env.descriptorsMax,
       options.config,
     );
@@ -72,9 +73,12 @@ export class ServerPorts implements BudgetedPort {
     this.ledger = new Ledger(options.env.clock, allClientBytesFor(this.#memoryBytes, options.config.limits));
     this.budget = new ConnectionBudget(common);
     const own = connectionsMaxOf({ ...descriptors, side: side + common }, Infinity);
-    this.#nativeShare = this.budget.open("native", own, Infinity);
+    this.#nativeShare = this.budget.open("native", own, () => Infinity);
     this.#nativeShare.join(this);
-    for (const port of sidePorts) this.budget.open(port.name, port.own, this.#wantedOf(port.connections));
+    for (const port of sidePorts)
+      this.budget.open(port.name, port.own, () => this.#wantedOf(port.connections));
+    if (mainPortProtocolsOf(options.config).length > 0)
+      this.budget.open("main", main, () => this.#wantedOf(options.config.limits.connections));
   }
 
   /** Opens the server's ports. If one cannot be opened, closes any that is already open, and throws. */
@@ -107,6 +111,11 @@ export class ServerPorts implements BudgetedPort {
   /** Accepts a socket as if it had connected to the client port. With `problem`, refuses it. */
   accept(socket: Socket, problem?: string): SocketHandler {
     return this.#listeners[0]!.accept(socket, problem);
+  }
+
+  /** Gives `http` the connections of HTTP that arrive at the client port. */
+  acceptHttp(http: HttpAcceptor): void {
+    this.#listeners[0]!.http = http;
   }
 
   /** Calls `visit` with each accepted connection of this role. */

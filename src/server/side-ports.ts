@@ -24,8 +24,7 @@ export function sidePortsOf(config: Pick<ServerConfig, SidePort["name"]>): SideP
   return (["http", "etcd", "metrics"] as const).flatMap((name) => {
     const settings = config[name];
     const title = name === "metrics" ? name : sidePortTitles[name];
-    return settings === undefined
-      ? []
-      : { name, title, listen: [settings.listen].flat(), connections: settings.connections };
+    const listen = [settings?.listen ?? []].flat();
+    return listen.length === 0 ? [] : { name, title, listen, connections: settings!.connections };
   });
 }

@@ -1,6 +1,6 @@
 import type { HealthCheck, Probe } from "../api/conditions.ts";
 import type { HealthCondition } from "../api/status.ts";
-import type { EtcdSettings, HttpSettings, Limits, Logger, Timings } from "../config/config.ts";
+import type { HttpSettings, Limits, Logger, SectionValues, Timings } from "../config/config.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
 import type { Dialect } from "../lib/advice.ts";
@@ -29,8 +29,10 @@ export interface PortHost<Settings> {
   readonly monitor: PortMonitor;
 }
 
-export type EtcdHost = PortHost<EtcdSettings>;
-export type HttpHost = PortHost<HttpSettings>;
+/** A server without the section `etcd` has that section's defaults on its main port. */
+export type EtcdHost = PortHost<SectionValues<"etcd">>;
+/** A server without the section `http` has no settings for HTTP on its main port. */
+export type HttpHost = PortHost<HttpSettings | undefined>;
 
 /** The server's metrics and health checks. */
 export interface PortMonitor {

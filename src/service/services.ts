@@ -96,11 +96,6 @@ export class Services {
     return this.shareOf(port).max();
   }
 
-  /** The maximum number of HTTP connections. */
-  get connectionsMax(): number {
-    return this.connectionsMaxOf("http");
-  }
-
   /** Undefined while the server belongs to no cluster. */
   get member(): MemberServices | undefined {
     return this.#router.member;

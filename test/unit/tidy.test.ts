@@ -55,7 +55,7 @@ const allowedImports = {
   "protocols/etcd":
     "lib address env config rpc wire kv api client replica backup standby etcd-format service standby/etcd protocols/http1 protocols/http2",
   server:
-    "lib address raft env config rpc leveldb wire kv leveldb/embedded api client replica backup standby etcd-format service standby/etcd offline protocols/native protocols/http protocols/etcd",
+    "lib address raft env config rpc leveldb wire kv leveldb/embedded api client replica backup standby etcd-format service standby/etcd offline protocols/native protocols/http protocols/etcd protocols/http1",
   cli: "lib address env config rpc wire kv api client replica backup etcd-format offline protocols/json protocols/etcd server",
 };
 const layers = Object.fromEntries(

@@ -32,6 +32,9 @@ rejoin: true
 # null: true, but the upgrade of a cluster that is not secure fails until you choose.
 secure: null
 
+# What port 5001 of a secure cluster speaks. With null, that is native, http and etcd. [native] keeps the other two off it.
+protocols: null
+
 # The Secret with the key "cluster.key". The default is the StatefulSet's name. With tls.secret and secure=false, there is none.
 clusterKeySecret: ""
 
@@ -69,7 +72,7 @@ restore:
   # latest, a revision, or a time with its zone. With "", a named full backup is restored without later changes.
   to: latest
 
-# etcd's API, on port 2379 of both Services.
+# A separate port for etcd's API: 2379 of both Services.
 etcd:
   enabled: false
 

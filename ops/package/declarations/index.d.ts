@@ -633,11 +633,11 @@ interface Socket {
      *
      * - If the peer sends plaintext instead, the socket's handler receives the plaintext. So check `isEncrypted`.
      * - If the handshake or the certificate check fails, calls `rejected` and delivers no data. The caller may then write an
-     *   error message, and must close the socket.
+     *   error message, and must close the socket. `canHear` says that only the certificate has failed.
      * - `protocols` are offered by ALPN, the preferred one first.
-     * - `named` takes the place of `context` for a peer that asks for its server name.
+     * - `named` takes the place of `context` for a peer that asks for its server name. Such a peer is offered no `protocols`.
      */
-    acceptTls?(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[], named?: NamedContext): void;
+    acceptTls?(context: TlsContext, rejected: (text: string, canHear?: boolean) => void, protocols?: readonly string[], named?: NamedContext): void;
     /** Delivers the data of a rejected client after all, for a protocol in which only a request can get an error. */
     hearRejected?(): void;
     /**
@@ -647,6 +647,8 @@ interface Socket {
     readonly isInProcess?: boolean;
     /** Whether a TLS handshake has succeeded. */
     readonly isEncrypted?: boolean;
+    /** Whether the peer has asked for the server name of `named` in `acceptTls`. */
+    readonly isNamed?: boolean;
     /** The protocol that the TLS handshake has chosen by ALPN. */
     readonly protocol?: string | undefined;
     /** The certificate of the other side, only if it was verified. */

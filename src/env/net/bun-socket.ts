@@ -58,6 +58,7 @@ const earlyBytesMax = 64 * 1024;
 export class BunSocket implements Socket {
   readonly remote: string;
   isEncrypted = false;
+  isNamed = false;
   protocol: string | undefined = undefined;
   certificate: Certificate | undefined = undefined;
   #raw: RawSocket<SocketEvents>;
@@ -174,7 +175,7 @@ export class BunSocket implements Socket {
 
   acceptTls(
     usual: TlsContext,
-    rejected: (text: string) => void,
+    rejected: (text: string, canHear?: boolean) => void,
     protocols?: readonly string[],
     named?: NamedContext,
   ): void {
@@ -186,12 +187,12 @@ export class BunSocket implements Socket {
       this.#intercept = undefined;
       if (!beginsTls(first)) return this.onData(first);
       // `upgradeTLS` has no callback for the server name. The name is plain text in the first record.
-      const context =
-        named !== undefined && Buffer.from(first).includes(named.serverName) ? named.context : usual;
+      this.isNamed = named !== undefined && Buffer.from(first).includes(named.serverName);
+      const context = this.isNamed ? named!.context : usual;
       this.#handshakeEnded = (isComplete, error) => {
         if (isComplete) this.protocol = this.#raw.alpnProtocol || undefined;
         const problem = isComplete ? this.#problemOfDialler(context, error) : protocolProblemOf(error);
-        if (problem !== undefined) rejected(problem);
+        if (problem !== undefined) rejected(problem, isComplete);
         else if (context.rules.verify === "address") this.#checkAddress(context, rejected);
         else this.#secured(context);
       };
@@ -200,11 +201,12 @@ export class BunSocket implements Socket {
       const rules = {
         requestCert: context.options.requestCert,
         rejectUnauthorized: false,
-        ...(protocols && {
-          ALPNProtocols: Buffer.from(
-            protocols.map((name) => String.fromCharCode(name.length) + name).join(""),
-          ),
-        }),
+        ...(protocols &&
+          !this.isNamed && {
+            ALPNProtocols: Buffer.from(
+              protocols.map((name) => String.fromCharCode(name.length) + name).join(""),
+            ),
+          }),
       };
       // A client sends little or nothing before it has an answer.
       this.#intercept = (more) => {

@@ -51,13 +51,13 @@ export interface Socket {
    *
    * - If the peer sends plaintext instead, the socket's handler receives the plaintext. So check `isEncrypted`.
    * - If the handshake or the certificate check fails, calls `rejected` and delivers no data. The caller may then write an
-   *   error message, and must close the socket.
+   *   error message, and must close the socket. `canHear` says that only the certificate has failed.
    * - `protocols` are offered by ALPN, the preferred one first.
-   * - `named` takes the place of `context` for a peer that asks for its server name.
+   * - `named` takes the place of `context` for a peer that asks for its server name. Such a peer is offered no `protocols`.
    */
   acceptTls?(
     context: TlsContext,
-    rejected: (text: string) => void,
+    rejected: (text: string, canHear?: boolean) => void,
     protocols?: readonly string[],
     named?: NamedContext,
   ): void;
@@ -70,6 +70,8 @@ export interface Socket {
   readonly isInProcess?: boolean;
   /** Whether a TLS handshake has succeeded. */
   readonly isEncrypted?: boolean;
+  /** Whether the peer has asked for the server name of `named` in `acceptTls`. */
+  readonly isNamed?: boolean;
   /** The protocol that the TLS handshake has chosen by ALPN. */
   readonly protocol?: string | undefined;
   /** The certificate of the other side, only if it was verified. */

@@ -1,4 +1,3 @@
-import type { EtcdSettings } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Draft, Message, MessageName } from "../../etcd-format/wire/messages.ts";
 import type { Bytes } from "../../lib/bytes.ts";
@@ -15,12 +14,14 @@ import type { OutputBudget } from "./output-budget.ts";
 /** One call of a client, by gRPC or through the JSON gateway. `Output` names the message of its responses. */
 export interface GrpcCall<Output extends MessageName = MessageName> extends AsyncCaller, MeteredRequest {
   readonly login: MeteredRequest["login"];
+  /** Whether the call must show a login before it may learn anything about the cluster, and has shown none. */
+  isStranger: boolean;
   readonly host: EtcdHost;
   readonly db: KeyValues;
   readonly client: ClientIdentity;
   readonly metadata: Metadata;
   readonly clock: Clock;
-  readonly settings: EtcdSettings;
+  readonly settings: EtcdHost["settings"];
   readonly budget: OutputBudget;
   /** Undefined unless the call is sampled for tracing. */
   readonly span: CallSpan | undefined;
@@ -99,4 +100,8 @@ export function grpcMethod<Input extends MessageName, Output extends MessageName
 /** Whether calls of the method stay open as long as their client wants. */
 export function isLongLived(method: GrpcMethod): boolean {
   return !("answer" in method) || method.mayWait === true;
+}
+
+export function useOf(method: GrpcMethod): ConnectionUse {
+  return method.use ?? (isLongLived(method) ? "stream" : "call");
 }

@@ -8,9 +8,9 @@ import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
 import { minClusterLevel } from "../../wire/feature-level.ts";
 import { clusterLogin, type Login } from "../../wire/users/login.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
-import { type GrpcMethod, isLongLived } from "./call.ts";
+import { type GrpcMethod, isLongLived, useOf } from "./call.ts";
 import { InputBudget } from "./input-budget.ts";
-import { CallLogins } from "./logins.ts";
+import { CallLogins, type ClientIdentity } from "./logins.ts";
 import { methodsByPath } from "./methods.ts";
 import { OutputBudget } from "./output-budget.ts";
 import { Readiness } from "./readiness.ts";
@@ -29,11 +29,13 @@ export class Calls implements CallOwner {
   readonly inputBudget: InputBudget;
   readonly readiness: Readiness;
   readonly turns: IterationBudget;
+  readonly mainPortClients = new WeakSet<ClientIdentity>();
   ids = { clusterId: 0n, memberId: 0n };
   traffic = new Traffic();
   /** The id of the node to which `ids` and `traffic` belong. It changes when the server rejoins. */
   #nodeId = "";
   readonly #logins: CallLogins;
+  readonly #mainPortLogins: CallLogins;
   readonly #bugs: RateLimitedLog;
   readonly #open = new Set<RunningCall>();
   readonly #counts = new Map<GrpcMethod, CallCounts>();
@@ -45,7 +47,8 @@ export class Calls implements CallOwner {
     this.#scope = new Scope(host.env.clock);
     this.#leaderCheck = new Task(this.#scope, () => this.#checkLeader());
     this.turns = new IterationBudget(host.env.clock);
-    this.#logins = new CallLogins(host);
+    this.#logins = new CallLogins(host, "all tokens");
+    this.#mainPortLogins = new CallLogins(host, "own tokens");
     this.inputBudget = new InputBudget(host.limits);
     this.budget = new OutputBudget(this.#scope, host.limits);
     this.readiness = new Readiness(this.#scope, host);
@@ -64,15 +67,29 @@ export class Calls implements CallOwner {
     return this.#open.size;
   }
 
+  /**
+   * Whether a client must log in before it learns anything, or occupies a place for calls. That holds on the main port. The
+   * separate port tells what etcd tells, such as the revision.
+   */
+  isGuarded(client: ClientIdentity): boolean {
+    return this.host.services.isAuthEnabled && this.mainPortClients.has(client);
+  }
+
   /** Returns undefined if the call is refused. The transport has the error then. */
   begin(method: GrpcMethod, transport: Transport): RunningCall | undefined {
     const { member } = this.host.services;
-    const { needsLeader } = transport.metadata;
+    const {
+      client,
+      metadata: { needsLeader, token },
+    } = transport;
     this.#counts.get(method)!.started++;
     if (member === undefined || (this.#scope.isClosed && isLongLived(method)))
       return this.#refuse(method, transport, errors.stopped);
+    const isGuarded = this.isGuarded(client);
+    if (isGuarded && !method.isPublic && token === undefined && client.certificate?.loginName === undefined)
+      return this.#refuse(method, transport, errors.userEmpty);
     if (needsLeader && this.isLeaderless(1)) return this.#refuse(method, transport, errors.noLeader);
-    const problem = transport.use(method.use ?? (isLongLived(method) ? "stream" : "call"));
+    const problem = transport.use(isGuarded ? "request" : useOf(method));
     if (problem !== undefined) return this.#refuse(method, transport, ownError(code.unavailable, problem));
     if (this.#nodeId !== member.nodeId) {
       this.#nodeId = member.nodeId;
@@ -80,6 +97,7 @@ export class Calls implements CallOwner {
       this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
     }
     const call = new RunningCall(this, member.db, method, transport, this.#spanOf(transport));
+    call.isStranger = isGuarded;
     this.#open.add(call);
     if (needsLeader && isLongLived(method)) this.#leaderCheck.start(this.host.timings.electionMaxMs);
     return call;
@@ -96,11 +114,12 @@ export class Calls implements CallOwner {
     }: RunningCall,
   ): Login | undefined | Promise<Login | undefined> {
     if (method.isPublic === true && (token === undefined || method.checksToken !== true)) return undefined;
-    if (db.featureLevel >= minClusterLevel) return this.#logins.loginOf(token, client);
+    const logins = this.mainPortClients.has(client) ? this.#mainPortLogins : this.#logins;
+    if (db.featureLevel >= minClusterLevel) return logins.loginOf(token, client);
     // A member that has just started has not applied its log yet, and may know no users.
     return db
       .catchUp({ source: ownSource, login: clusterLogin, timeoutMs: levelMsMax, isGone: false })
-      .then(() => this.#logins.loginOf(token, client));
+      .then(() => logins.loginOf(token, client));
   }
 
   bug(error: unknown): EtcdError {

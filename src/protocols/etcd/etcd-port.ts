@@ -1,8 +1,11 @@
+import type { ListenUrl } from "../../address/listen-url.ts";
 import { pollUntil } from "../../env/tasks/waits.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import type { Exchange } from "../http1/exchange.ts";
+import type { HttpError } from "../http1/http-error.ts";
 import { HttpListener } from "../http1/http-listener.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
+import type { HttpResponse } from "../http1/response.ts";
 import type { SocketStream } from "../http1/socket-stream.ts";
 import { Calls } from "./calls.ts";
 import { Http2Connection } from "./transport/http2-connection.ts";
@@ -16,14 +19,18 @@ const drainMsMax = 2_000;
 const goAwayMsMax = 200;
 const drainCheckMs = 5;
 
-/** The port on which a server speaks etcd's API. The constructor throws the same errors as `Net.listen`. */
+/**
+ * etcd's API of a server: on the port of `etcd.listen`, if there is one, and for the connections that the main port hands
+ * over. The constructor throws the same errors as `Net.listen`.
+ */
 export class EtcdPort {
   readonly #calls: Calls;
-  readonly #listener: HttpListener;
+  readonly #listener: HttpListener | undefined;
+  readonly #refused: RefusedConnections;
   readonly #connections = new Set<Http2Connection>();
 
   constructor(host: EtcdHost) {
-    const { env, settings, tls, limits, services, monitor, log } = host;
+    const { env, settings, services, monitor } = host;
     // When the node is replaced, send GOAWAY before the calls fail, so that no client retries on the same connection.
     services.atChange(() => this.#goAway());
     const calls = new Calls(host);
@@ -32,10 +39,18 @@ export class EtcdPort {
       this.#goAway();
       calls.endLongLived();
     });
-    const refused = new RefusedConnections(env.clock);
-    this.#listener = new HttpListener({
+    this.#refused = new RefusedConnections(env.clock);
+    this.#listener = settings.listen?.length ? this.#listen(settings.listen) : undefined;
+    calls.readiness.start();
+    if (this.#listener !== undefined) monitor.portOpened("etcd", this.#listener);
+  }
+
+  #listen(urls: readonly ListenUrl[]): HttpListener {
+    const calls = this.#calls;
+    const { env, settings, tls, limits, services, log } = calls.host;
+    return new HttpListener({
       env,
-      urls: settings.listen,
+      urls,
       httpOnlyUrls: settings.httpListen,
       tls,
       turns: calls.turns,
@@ -44,8 +59,7 @@ export class EtcdPort {
       ledger: services.ledger,
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},
-      serveHttp2: (stream, refusal) =>
-        refusal === undefined ? this.#serve(stream) : refused.tell(stream, refusal),
+      serveHttp2: (stream, refusal) => this.#serve(stream, refusal),
       acceptNative: settings.nativeClients
         ? (socket, problem) => services.acceptRemote(socket, problem)
         : undefined,
@@ -54,23 +68,27 @@ export class EtcdPort {
       protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),
       log,
     });
-    calls.readiness.start();
-    monitor.portOpened("etcd", this.#listener);
   }
 
   get readiness(): Calls["readiness"] {
     return this.#calls.readiness;
   }
 
-  get port(): number {
-    return this.#listener.port;
+  answerOnMainPort(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
+    this.#calls.mainPortClients.add(exchange.socket);
+    return answerPlain(this.#calls, plainRequestOf(head, exchange));
+  }
+
+  serveOnMainPort(stream: SocketStream, refusal: HttpError | undefined): Promise<void> {
+    this.#calls.mainPortClients.add(stream.socket);
+    return this.#serve(stream, refusal);
   }
 
   /** Sends the clients to other members, and finishes their calls. The member must still be running. */
   async drain(): Promise<void> {
     const { clock } = this.#calls.host.env;
     const startMs = clock.monotonicMs();
-    this.#listener.stopAccepting();
+    this.#listener?.stopAccepting();
     this.#goAway();
     this.#calls.stop();
     const isOpen = ({ session }: Http2Connection): boolean =>
@@ -82,14 +100,15 @@ export class EtcdPort {
   async close(): Promise<void> {
     this.#calls.stop();
     for (const connection of this.#connections) connection.close();
-    await this.#listener.close();
+    await this.#listener?.close();
   }
 
   #goAway(): void {
     for (const { session } of this.#connections) session.goAway();
   }
 
-  async #serve(stream: SocketStream): Promise<void> {
+  async #serve(stream: SocketStream, refusal: HttpError | undefined): Promise<void> {
+    if (refusal !== undefined) return this.#refused.tell(stream, refusal);
     if (!(await this.#calls.readiness.wait(stream.signal))) return;
     const connection = new Http2Connection(this.#calls, stream);
     this.#connections.add(connection);

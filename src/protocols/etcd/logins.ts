@@ -5,6 +5,7 @@ import type { Socket } from "../../env/net/net.ts";
 import { code, errors, ownError } from "../../etcd-format/errors.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import type { Admitted } from "../../service/access/logins.ts";
+import { isFromEtcdApi, isSignedByListedKey } from "../../service/access/tokens.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import type { Login } from "../../wire/users/login.ts";
 
@@ -14,22 +15,31 @@ const tokensMax = 32_768;
 export type ClientIdentity = Pick<Socket, "remote" | "certificate" | "isEncrypted">;
 
 interface SeenToken {
-  /** The token's login, with its expiry removed, so that a call can outlive the token with which it began. */
+  /** The token's login. If use may prolong the token, its expiry is removed, so that a call can outlive the token. */
   readonly login: Login;
+  readonly mayBeProlonged: boolean;
   /** Until when the token is valid, even if it is not used again. */
   untilMs: number;
 }
 
+/**
+ * Which tokens follow etcd's rules. The own ones are those from Authenticate, while their signing key is listed. Any other
+ * then expires as it does in kvraft's protocols.
+ */
+type Prolonging = "all tokens" | "own tokens";
+
 /** Finds the user of a call: that of its token, or else that of its connection's certificate. Use keeps a token valid. */
 export class CallLogins {
   readonly #host: EtcdHost;
+  readonly #prolonging: Prolonging;
   /** The least recently used token is the first. */
   readonly #byToken = new Map<string, SeenToken>();
   readonly #byCertificate = new WeakMap<ClientIdentity, Login>();
   #epoch: ReadonlyUserTable["tokenEpoch"] | undefined;
 
-  constructor(host: EtcdHost) {
+  constructor(host: EtcdHost, prolonging: Prolonging) {
     this.#host = host;
+    this.#prolonging = prolonging;
   }
 
   /**
@@ -49,8 +59,10 @@ export class CallLogins {
     if (this.#epoch !== users.tokenEpoch) this.#byToken.clear();
     this.#epoch = users.tokenEpoch;
     const seen = this.#byToken.get(token);
+    if (seen === undefined || !seen.mayBeProlonged) return seen?.login;
+    if (this.#prolonging === "own tokens" && !isSignedByListedKey(seen.login, users)) return undefined;
     const renewedMs = this.#renewedMs;
-    if (seen === undefined || seen.untilMs === renewedMs) return seen?.login;
+    if (seen.untilMs === renewedMs) return seen.login;
     this.#byToken.delete(token);
     if (authorizer.wallMs >= seen.untilMs) return undefined;
     seen.untilMs = renewedMs ?? seen.untilMs;
@@ -72,9 +84,11 @@ export class CallLogins {
       throw token === undefined ? errors.permissionDenied : errors.invalidToken;
     });
     if (admitted.login === undefined) return undefined;
-    const login = { ...admitted.login, expiresMs: undefined };
+    const { expiresMs = 0 } = admitted.login;
+    const mayBeProlonged = this.#prolonging === "all tokens" || isFromEtcdApi(expiresMs);
+    const login = mayBeProlonged ? { ...admitted.login, expiresMs: undefined } : admitted.login;
     if (token === undefined) this.#byCertificate.set(client, login);
-    else this.#byToken.set(token, { login, untilMs: this.#renewedMs ?? admitted.login.expiresMs ?? 0 });
+    else this.#byToken.set(token, { login, mayBeProlonged, untilMs: this.#renewedMs ?? expiresMs });
     if (this.#byToken.size > tokensMax) this.#byToken.delete(this.#byToken.keys().next().value!);
     return login;
   }
@@ -86,7 +100,12 @@ export function logIn(
   credential: Credential,
   { remote, certificate }: ClientIdentity,
 ): Promise<Admitted> {
-  const origin = { remote, certificateName: certificate?.loginName, tokenLifeMs: settings.tokenTtlMs };
+  const origin = {
+    remote,
+    certificateName: certificate?.loginName,
+    tokenLifeMs: settings.tokenTtlMs,
+    isEtcdApi: true,
+  };
   return new Promise((resolve, reject) =>
     services.logIn(credential, origin, (verdict) => {
       if (!("status" in verdict)) resolve(verdict);

@@ -105,7 +105,7 @@ export class Readiness {
     const { refusal } = this;
     if (refusal !== undefined) this.#refuse(refusal);
     if (!this.isReady) return checkEveryMs;
-    this.#tell("info", "ready to serve client requests");
+    this.#tell(this.#host.settings.listen?.length ? "info" : "debug", "ready to serve client requests");
     this.#stopWatching ??= this.#host.services.requireMember().standby.atChange(() => this.#task.run());
     this.#wakeup.wake();
     return forwards({ host: this.#host }) ? forwardingCheckEveryMs : undefined;

@@ -1,5 +1,4 @@
 import { ServiceError } from "../../api/service-error.ts";
-import type { EtcdSettings } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import {
   code,
@@ -21,7 +20,7 @@ import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
 import { isDecided } from "../../wire/result-status.ts";
 import type { Login } from "../../wire/users/login.ts";
 import type { ConnectionUse } from "../http1/connection-table.ts";
-import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver } from "./call.ts";
+import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver, useOf } from "./call.ts";
 import type { ClientIdentity } from "./logins.ts";
 import type { Metadata } from "./metadata.ts";
 import type { OutputBudget } from "./output-budget.ts";
@@ -83,6 +82,7 @@ export class RunningCall implements GrpcCall {
   /** Released when the call ends. */
   readonly memory: Reservation;
   login: Login | undefined;
+  isStranger = false;
   requestBytes = 0;
   readonly protocol = "etcd";
   key: Bytes | undefined;
@@ -129,7 +129,7 @@ export class RunningCall implements GrpcCall {
     return this.host.env.clock;
   }
 
-  get settings(): EtcdSettings {
+  get settings(): EtcdHost["settings"] {
     return this.host.settings;
   }
 
@@ -190,6 +190,7 @@ export class RunningCall implements GrpcCall {
 
   header(revision: number): Draft<"ResponseHeader"> {
     const { clusterId, memberId } = this.#calls.ids;
+    if (this.isStranger) return { clusterId, memberId };
     return { clusterId, memberId, revision, raftTerm: this.db.term };
   }
 
@@ -262,6 +263,7 @@ export class RunningCall implements GrpcCall {
       this.login = login instanceof Promise ? await login : login;
       // A write that was cancelled during the login must not follow the next writes of its client.
       if (this.isGone) return;
+      if (this.isStranger) this.#admit();
       if ("answer" in method) {
         const response = await method.answer(this, request);
         if (response !== undefined) this.send(response);
@@ -285,6 +287,7 @@ export class RunningCall implements GrpcCall {
             ? await login.catch((error: unknown) => asExpired(error, this.#receiver !== undefined))
             : login;
         if (this.isGone) return;
+        if (this.isStranger) this.#admit();
         this.#receiver ??= method.open(this);
         if (!this.#requests?.length) break;
         const { message, memory } = this.#requests.shift();
@@ -301,6 +304,14 @@ export class RunningCall implements GrpcCall {
     } catch (error) {
       this.fail(error);
     }
+  }
+
+  /** With a valid login, takes a place for calls. Throws an EtcdError if the port has none. */
+  #admit(): void {
+    if (this.login === undefined || this.login === expiredLogin) return;
+    this.isStranger = false;
+    const problem = this.transport.use(useOf(this.method));
+    if (problem !== undefined) throw ownError(code.unavailable, problem);
   }
 
   #countResponse(bytes: number): void {
@@ -344,11 +355,13 @@ export class RunningCall implements GrpcCall {
   }
 }
 
+const expiredLogin: Login = { principal: 0, userGeneration: 0, expiresMs: 0 };
+
 /** An invalid token does not end a stream. The service refuses each request of it that needs a user. */
 function asExpired(error: unknown, isOpen: boolean): Login {
   // Without a leader, the refusal of a token counts as transient.
   if (error !== errors.invalidToken && !(isOpen && isTransient(error))) throw error;
-  return { principal: 0, userGeneration: 0, expiresMs: 0 };
+  return expiredLogin;
 }
 
 /** A stream is a source of its own, so that a client that reads only some of its streams holds up only the others. */

@@ -1,54 +1,32 @@
-import type { KVClient } from "../../client/kv-client.ts";
-import type { CallSpan, HttpHost } from "../../service/port-host.ts";
-import type { Status } from "../../wire/result-status.ts";
-import type { Exchange } from "../http1/exchange.ts";
-import { HttpError } from "../http1/http-error.ts";
+import type { HttpSettings } from "../../config/config.ts";
+import type { PortHost } from "../../service/port-host.ts";
 import { HttpListener } from "../http1/http-listener.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
-import type { HttpRequestHead } from "../http1/request-head.ts";
-import type { HttpResponse } from "../http1/response.ts";
-import { idempotencyKeyOf, writeOptionsOf } from "./api/idempotency.ts";
-import { checkUnusedBody, type GivenParameters, parseParameters } from "./api/parameters.ts";
-import { checkNoCondition } from "./api/preconditions.ts";
-import { findRoute } from "./api/routes.ts";
-import { busy, httpErrorOf, refusedStatusOf } from "./api-errors.ts";
-import { connectionUses, jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
-import { usersUnknown } from "./authorization.ts";
-import { consoleFile } from "./console/console-files.ts";
-import { lockKeysOf, meteredOf, withCountedBody } from "./http-meter.ts";
-import { LocalClients } from "./local-clients.ts";
-import { hasCredentials, RequestGuard } from "./request-guard.ts";
+import { HttpApi } from "./http-api.ts";
 
-const noOptions = {};
-
-/** The HTTP port of a server. It checks each request, and passes it to its route. */
+/** The port of the setting `http`. */
 export class HttpServer {
-  readonly #host: HttpHost;
-  readonly #turns: IterationBudget;
   readonly #listener: HttpListener;
-  readonly #clients: LocalClients;
-  readonly #guard: RequestGuard;
+  readonly #api: HttpApi;
 
   /** Listens on the port. Throws a KvraftError when this is not possible. */
-  constructor(host: HttpHost) {
+  constructor(host: PortHost<HttpSettings>) {
     const { env, settings, limits, log, tls } = host;
-    this.#host = host;
-    this.#turns = new IterationBudget(env.clock);
-    this.#guard = new RequestGuard(host);
+    const turns = new IterationBudget(env.clock);
     this.#listener = new HttpListener({
       env,
       log,
       tls,
       urls: [settings.listen],
-      turns: this.#turns,
+      turns,
       share: host.services.shareOf("http"),
       answered: (status) => host.monitor.portAnswered("http", status),
       bytesMax: limits.clientBytes,
       ledger: host.services.ledger,
-      answer: (head, exchange) => this.#answer(head, exchange),
+      answer: (head, exchange) => this.#api.answer(head, exchange),
     });
     host.monitor.portOpened("http", this.#listener);
-    this.#clients = new LocalClients(host);
+    this.#api = new HttpApi(host, turns, "http");
   }
 
   get port(): number {
@@ -57,108 +35,7 @@ export class HttpServer {
 
   /** Resolves when the port and all its connections are closed. */
   close(): Promise<void> {
-    this.#clients.close();
+    this.#api.close();
     return this.#listener.close();
-  }
-
-  #answer(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
-    return this.#route(head, exchange, this.#spanOf(head, exchange)).catch((thrown: unknown) => {
-      const error = httpErrorOf(thrown);
-      // If the request comes from the web console, a 401 response names the scheme Bearer. With Basic, the browser would
-      // open its own login dialog.
-      const scheme = head.headers.has("kvraft-console") ? "Bearer" : "Basic";
-      if (error.status === 401)
-        error.headers["WWW-Authenticate"] = `${scheme} realm="kvraft", charset="UTF-8"`;
-      return error.response;
-    });
-  }
-
-  /** Begins a span, which ends when the response is sent or the client is gone. */
-  #spanOf({ method, headers }: HttpRequestHead, exchange: Exchange): CallSpan | undefined {
-    const span = this.#host.monitor.tracer?.begin(headers.get("traceparent"), headers.get("tracestate"));
-    if (span === undefined) return undefined;
-    exchange.defer(() => {
-      span.requestBytes = exchange.requestBytes;
-      span.responseBytes = exchange.responseBytes;
-      span.endHttp(method, exchange.status);
-    });
-    return span;
-  }
-
-  async #route(head: HttpRequestHead, exchange: Exchange, span: CallSpan | undefined): Promise<HttpResponse> {
-    const [host, turns, clients, guard] = [this.#host, this.#turns, this.#clients, this.#guard];
-    // Some proxies ask "OPTIONS *" to see whether the server is there.
-    if (head.path === "*") return { status: 200, headers: {}, body: "" };
-    const access = { usersOn: host.services.isAuthEnabled, writesAllowed: guard.allowsWrites };
-    const file = consoleFile(head, access, host.keySeparators);
-    if (file !== undefined) return { status: 200, ...file };
-    const { route, ofPath } = findRoute(head);
-    if (span !== undefined) span.route = route.path;
-    const login = await guard.admit(head, exchange, route.isPublic === true);
-    if (span !== undefined) span.login = login;
-    const parse = (): GivenParameters => parseParameters(ofPath, head.query, route.query ?? []);
-    const urlBytes = head.path.length + head.query.length;
-    const given = turns.mayRun(urlBytes) ? parse() : await turns.run(parse, urlBytes);
-    this.#checkKey(given);
-    checkNoCondition(route, head.headers);
-    const idempotencyKey = idempotencyKeyOf(route, head.headers);
-    const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
-    const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
-    if (route.body === undefined && body.length > 0) checkUnusedBody(body, given, route.query ?? []);
-    const counts = route.counts ?? "requests";
-    const problem = exchange.use(connectionUses[counts]);
-    if (problem !== undefined) throw busy(problem);
-    const release = guard.reserve(counts, body.length);
-    const metered = meteredOf({ host, given, body, exchange }, route, login);
-    if (route.isCoordination) host.services.counter?.called(metered, metered.isWrite, lockKeysOf(given));
-    // At a standby, the age includes its lag.
-    const ageMs = given.stale ? host.services.member?.standby.ageMs : undefined;
-    const age = typeof ageMs !== "number" ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
-    let client: KVClient | undefined;
-    let refusal: Status | undefined;
-    try {
-      const answer = await route.answer({
-        metered,
-        host,
-        given,
-        headers: head.headers,
-        body,
-        exchange,
-        turns,
-        guard,
-        login,
-        writeOptions: idempotencyKey === undefined ? noOptions : writeOptionsOf(idempotencyKey, head, body),
-        get client() {
-          client ??= clients.of({ login, readsStale: given.stale === true }, exchange);
-          return client;
-        },
-      });
-      const response = route.kind === undefined ? answer : withCountedBody(answer, metered, host.services);
-      return age === undefined ? response : { ...response, headers: { ...response.headers, ...age } };
-    } catch (error) {
-      // That a key is missing may be out of date, too.
-      if (error instanceof HttpError) Object.assign(error.headers, age);
-      refusal = refusedStatusOf(error);
-      // This member skipped the credentials because it lags: the leader already has authentication enabled.
-      if (refusal === "ErrUnauthenticated" && login === undefined && hasCredentials(head, exchange))
-        throw usersUnknown();
-      throw error;
-    } finally {
-      if (route.kind !== undefined) host.services.requestEnded(route.kind, metered, refusal);
-      // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
-      // slots. Other work, such as a watch, keeps its slot until its response ends.
-      if (route.counts === undefined) release();
-      else exchange.defer(release);
-    }
-  }
-
-  #checkKey({ key }: GivenParameters): void {
-    const { keyBytes } = this.#host.limits;
-    if (key !== undefined && key.length > keyBytes)
-      throw new HttpError(
-        413,
-        "ErrTooLarge",
-        `Cannot use a key of ${key.length} bytes: the limit is ${keyBytes}`,
-      );
   }
 }

@@ -18,9 +18,12 @@ import { checkHost, checkOrigin } from "./browser-guard.ts";
  */
 export type ConnectionShare = keyof typeof connectionShares | "nothing";
 
+export type HttpPortName = "http" | "main";
+
 /** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
 export class RequestGuard {
   readonly #host: HttpHost;
+  readonly #port: HttpPortName;
   readonly #isOpenForWrites: boolean;
   readonly #underWay = new Map<ConnectionShare, number>();
   /**
@@ -29,9 +32,12 @@ export class RequestGuard {
    */
   #bodyBytes = 0;
 
-  constructor(host: HttpHost) {
+  constructor(host: HttpHost, port: HttpPortName) {
+    const { settings } = host;
     this.#host = host;
-    this.#isOpenForWrites = host.settings.allowWrites || isLoopbackHost(host.settings.listen.host);
+    this.#port = port;
+    this.#isOpenForWrites =
+      settings !== undefined && (settings.allowWrites || isLoopbackHost(settings.listen.host));
   }
 
   get allowsWrites(): boolean {
@@ -44,16 +50,16 @@ export class RequestGuard {
   async admit(head: HttpRequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
     const { services, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
-    if (isApi) checkOrigin(head, settings.hosts);
+    if (isApi) checkOrigin(head, settings?.hosts ?? []);
     // Serve metrics without a login while the server has no replica to check it. They reveal no data, and alerts need them.
-    if (head.path === "/metrics" && services.member === undefined) return undefined;
+    if (head.path === "/metrics" && services.member === undefined && this.#port === "http") return undefined;
     const visitor =
       isPublic || !hasCredentials(head, exchange) ? undefined : await this.identify(head.headers, exchange);
     const login = visitor?.login;
     // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
     // With authentication or TLS the check is not needed, because the attacker has no password or certificate.
     if (isApi && !services.isAuthEnabled && tls === undefined)
-      checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
+      checkHost(head, [address.host, ...(settings ? [settings.listen.host, ...settings.hosts] : [])]);
     if (isPublic) return undefined;
     if (login === undefined && services.isAuthEnabled) {
       if (hasCredentials(head, exchange)) throw usersUnknown();
@@ -112,7 +118,8 @@ export class RequestGuard {
     const count = this.#underWay.get(kind) ?? 0;
     if (
       kind !== "nothing" &&
-      count >= Math.max(1, Math.floor(this.#host.services.connectionsMax * connectionShares[kind]))
+      count >=
+        Math.max(1, Math.floor(this.#host.services.connectionsMaxOf(this.#port) * connectionShares[kind]))
     )
       throw busy(`the limit of ${kind} at the same time is ${count}`);
     if (bodyBytes > 0 && this.#bodyBytes > this.#host.limits.clientBytes * bodyShareMax)

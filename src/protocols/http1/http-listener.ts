@@ -62,7 +62,7 @@ export class HttpListener implements StreamOwner, BudgetedPort {
   readonly #options: HttpListenerOptions;
   readonly #acceptors: Acceptor[] = [];
   readonly #needsTls = new WeakSet<Socket>();
-  /** The clients of HTTP/2 whose certificate has failed, with the cause. */
+  /** The clients whose certificate has failed, and who learn the cause in the answer to a request. */
   readonly #rejected = new WeakMap<Socket, string>();
   readonly #streams: ConnectionTable<SocketStream>;
   /** The connections that wait for their next request. */
@@ -136,6 +136,15 @@ export class HttpListener implements StreamOwner, BudgetedPort {
 
   rest(stream: SocketStream): void {
     this.#streams.rest(stream);
+  }
+
+  /** Serves a socket that another listener has accepted, after its TLS handshake. With `problem`, refuses its requests. */
+  adopt(socket: Socket, problem: string | undefined): SocketHandler {
+    if (this.#options.tls !== undefined) this.#needsTls.add(socket);
+    if (problem !== undefined) this.#rejected.set(socket, problem);
+    const stream = this.#accept(socket, undefined, this.#options);
+    if (this.#isClosing) stream.terminate();
+    return stream;
   }
 
   /** Each connection of HTTP/1.1 ends after its present request. */

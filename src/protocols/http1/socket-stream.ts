@@ -178,6 +178,7 @@ export class SocketStream implements SocketHandler, Holder {
 
   data(bytes: Bytes): void {
     if (this.#successor !== undefined) return this.#successor.data(bytes);
+    if (this.#isClosed) return;
     let taken = 0;
     if (this.onData !== undefined && this.input.length === 0 && this.#waitsForEver) {
       taken = this.onData(bytes, this.#owner.clock.monotonicMs());

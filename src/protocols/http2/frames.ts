@@ -36,6 +36,7 @@ export const errorCode = {
   refusedStream: 7,
   compression: 9,
   enhanceYourCalm: 11,
+  http11Required: 13,
 } as const;
 
 export const http2HeaderBytes = 9;

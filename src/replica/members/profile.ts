@@ -10,6 +10,7 @@ import {
 import { tcpUrlsOf } from "../../address/listen-url.ts";
 import { isPeerless, parsePeerUrl } from "../../address/member-url.ts";
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import { mainPortProtocolsOf } from "../../config/main-port.ts";
 import type { FeatureLevel } from "../../wire/feature-level.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
@@ -22,7 +23,7 @@ export interface Profile {
   readonly level?: FeatureLevel;
   /** The name that people use for the node. Absent when the settings of the server have none. */
   readonly name?: string;
-  /** Where clients of etcd find the node. Absent when it has no such port. */
+  /** Where clients of etcd find the node. Absent when it does not serve etcd's API. */
   readonly etcdUrl?: string;
   /** The member's peer URLs as the operator gave them. etcd's tools identify the member by these URLs. */
   readonly peerUrls?: readonly string[];
@@ -37,7 +38,8 @@ export type OwnServer = ListedServer &
     readonly clientAddress?: string;
   };
 
-export function ownServer({ servers, me, etcd, tls, secure, membership = {} }: ServerConfig): OwnServer {
+export function ownServer(config: ServerConfig): OwnServer {
+  const { servers, me, etcd, tls, secure, membership = {} } = config;
   const { peerUrls, clientUrls } = membership;
   const server = { ...servers[me]!, ...(peerUrls && { peerUrls }), ...(clientUrls && { clientUrls }) };
   const urls = tcpUrlsOf(etcd?.listen);
@@ -45,8 +47,11 @@ export function ownServer({ servers, me, etcd, tls, secure, membership = {} }: S
     urls.find(({ host }) => host === server.host || isAnyHost(host)) ??
     urls.find((each) => !isLoopbackAddress(each)) ??
     urls[0];
-  if (etcd === undefined || url === undefined)
-    return { ...server, ...(etcd?.advertise && { etcdUrl: etcd.advertise }) };
+  if (etcd === undefined || url === undefined) {
+    const ofMainPort = mainPortProtocolsOf(config).includes("etcd") ? `https://${formatAddress(server)}` : "";
+    const etcdUrl = etcd?.advertise ?? (isServerUrl(ofMainPort) ? ofMainPort : undefined);
+    return { ...server, ...(etcdUrl && { etcdUrl }) };
+  }
   // Whether the listen URL identifies this server alone. No two members may share an address, so the advertised URLs, which
   // may be a load balancer's, are not used here.
   const isOwn = !isAnyHost(url.host) && (!isLoopbackAddress(url) || isLoopbackAddress(server));

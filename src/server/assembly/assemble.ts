@@ -4,6 +4,7 @@ import type { Address } from "../../address/address.ts";
 import { tcpUrlsOf } from "../../address/listen-url.ts";
 import type { ServerConfig } from "../../config/config.ts";
 import { isNamedLoopback, refuseOpenPorts } from "../../config/exposure.ts";
+import { mainPortProtocolsOf } from "../../config/main-port.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
@@ -76,7 +77,9 @@ async function startParts(
   await signOwnCertificates(env, config);
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));
-  const etcdPort = etcd && (await import("./etcd-port.ts"));
+  const onMainPort = mainPortProtocolsOf(config);
+  const etcdPort = etcd || onMainPort.includes("etcd") ? await import("./etcd-port.ts") : undefined;
+  const mainPort = onMainPort.length > 0 ? await import("./main-port.ts") : undefined;
   const metricsPort = metrics && (await import("../../protocols/etcd/metrics-port.ts"));
   const tracer = tracing?.endpoint && (await import("../tracing/server-tracer.ts"));
   const backups = backup && (await import("./backups.ts"));
@@ -106,10 +109,9 @@ async function startParts(
     if (http)
       opening("the setting http.listen", () => httpPort!.openHttpPort(server, { ...config, http }, log, env));
     const port =
-      etcd &&
-      opening(worded(advice.etcdListen, dialect), () =>
-        etcdPort!.openEtcdPort(server, { ...config, etcd }, log, env),
-      );
+      etcdPort &&
+      opening(worded(advice.etcdListen, dialect), () => etcdPort.openEtcdPort(server, config, log, env));
+    mainPort?.extendMainPort(server, config, port, log, env);
     if (metrics) {
       const host = { ...portHostOf(server, config), settings: metrics, env, log };
       const listener = opening(worded(advice.metricsListen, dialect), () =>

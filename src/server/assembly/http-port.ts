@@ -21,7 +21,7 @@ export function openHttpPort(
   const protocol = tls ? "HTTPS" : "HTTP";
   log(
     "info",
-    `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${server.services.connectionsMax} connections`,
+    `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${server.services.connectionsMaxOf("http")} connections`,
   );
   return port;
 }

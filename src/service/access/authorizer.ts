@@ -9,7 +9,7 @@ import type { Problem } from "../command-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { interimLogin, isKeyHolderOnlyAdmin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
 import { missingRight } from "./missing-right.ts";
-import { lastResetOf } from "./tokens.ts";
+import { isSignedByListedKey, lastResetOf } from "./tokens.ts";
 
 /** Authorizes requests against this node's copy of the users and roles, and builds the error messages for denied ones. */
 export class Authorizer {
@@ -115,8 +115,7 @@ export class Authorizer {
   #hasExpired(login: Login | undefined): boolean {
     if (login?.lastReset !== undefined && login.lastReset !== lastResetOf(this.#users)) return true;
     if (login?.expiresMs === undefined) return false;
-    const oldestKeyMs = this.#users.signingKeys.at(-1)?.madeAtMs ?? Number.POSITIVE_INFINITY;
-    return login.expiresMs <= this.wallMs || (login.keyMadeAtMs ?? oldestKeyMs) < oldestKeyMs;
+    return login.expiresMs <= this.wallMs || !isSignedByListedKey(login, this.#users);
   }
 
   #nameOf(login: Login | undefined): string | undefined {

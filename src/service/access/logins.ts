@@ -16,7 +16,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { expiredText } from "./authorizer.ts";
 import { interimLogin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
 import type { PasswordAttempt, PasswordChecks } from "./password-checks.ts";
-import { claimsOf, lastResetOf, signToken } from "./tokens.ts";
+import { claimsOf, lastResetOf, markedExpiry, signToken } from "./tokens.ts";
 import { usersViewOf } from "./users-view.ts";
 
 export interface LoginsOptions {
@@ -41,6 +41,7 @@ export interface LoginOrigin extends Pick<ClientConnection, "remote"> {
   readonly holdsKey?: boolean;
   /** The life of a new token, if the port has a setting for it. */
   readonly tokenLifeMs?: number | undefined;
+  readonly isEtcdApi?: boolean;
 }
 
 /** The result of a successful login. The server attaches `login` to the client's later requests. */
@@ -121,9 +122,7 @@ export class Logins {
           password: credential.password,
           host: hostOf(origin),
           done: (verdict) =>
-            settle(
-              typeof verdict === "object" ? verdict : this.#byPassword(user, verdict, origin.tokenLifeMs),
-            ),
+            settle(typeof verdict === "object" ? verdict : this.#byPassword(user, verdict, origin)),
         });
     });
   }
@@ -240,7 +239,7 @@ export class Logins {
   #byPassword(
     user: StoredUser | undefined,
     generation: number | false,
-    lifeMs = this.#options.tokenLifeMs ?? tokenLifeMs,
+    { tokenLifeMs: lifeMs = this.#options.tokenLifeMs ?? tokenLifeMs, isEtcdApi = false }: LoginOrigin,
   ): Verdict {
     const { users, time } = this.#options;
     const login = user && generation !== false ? loginOf({ ...user, generation }) : undefined;
@@ -248,7 +247,7 @@ export class Logins {
       return refusal("The name or the password is wrong");
     const [key] = users.signingKeys;
     if (key === undefined) return noSigningKey;
-    const token = signToken(login, Math.floor(time.wallMs) + lifeMs, key);
+    const token = signToken(login, markedExpiry(Math.floor(time.wallMs) + lifeMs, isEtcdApi), key);
     return { name: user.name, token, lifeMs, login };
   }
 

@@ -2,7 +2,7 @@
  * A token proves to any node of one cluster that a user has logged in. The nodes store nothing about it.
  *
  *     token  := base64url of (claims, HMAC-SHA-256 of the claims)           64 characters
- *     claims := principal u32, userGeneration u32, expiresMs u53
+ *     claims := principal u32, userGeneration u32, expiresMs u53          expiresMs is odd if etcd's API has issued it
  */
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
@@ -11,6 +11,20 @@ import type { Login } from "../../wire/users/login.ts";
 import type { SigningKey } from "../../wire/users/user-rows.ts";
 
 const claimsBytes = 16;
+
+/** Returns the expiry for a token that ends at `atMs`, or 1 ms earlier. It tells who has issued the token. */
+export function markedExpiry(atMs: number, isEtcdApi: boolean): number {
+  return isFromEtcdApi(atMs) === isEtcdApi ? atMs : atMs - 1;
+}
+
+export function isFromEtcdApi(expiresMs: number): boolean {
+  return expiresMs % 2 === 1;
+}
+
+export function isSignedByListedKey({ keyMadeAtMs }: Login, { signingKeys }: ReadonlyUserTable): boolean {
+  const oldestKeyMs = signingKeys.at(-1)?.madeAtMs ?? Number.POSITIVE_INFINITY;
+  return (keyMadeAtMs ?? oldestKeyMs) >= oldestKeyMs;
+}
 
 export function signToken(
   { principal, userGeneration }: Login,

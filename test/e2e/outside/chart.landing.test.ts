@@ -179,6 +179,14 @@ test("by default the pods are secure, under the Services' names, and the previou
     expect(await check(program)).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
 });
 
+test("protocols reaches the pods as a variable, which the previous release ignores after a rollback", async () => {
+  const { env } = podIn(await renderChart({ image, protocols: ["native", "http"] })).containers[0];
+  expect(env).toContainEqual({ name: "KVRAFT_PROTOCOLS", value: "native,http" });
+  const variables = { KVRAFT_PROTOCOLS: "native", KVRAFT_SERVERS: "127.0.0.1:5001" };
+  for (const program of [binary, await programOf(previousRelease)])
+    await $`${program} server --check-config`.cwd(temporaryDirectory()).env(variables).quiet();
+});
+
 test("a change of the configuration restarts the pods", async () => {
   const metadataOf = async (config) =>
     (await renderChart({ image, config })).StatefulSet.spec.template.metadata;

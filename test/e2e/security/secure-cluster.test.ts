@@ -40,6 +40,7 @@ describe.skipIf(!canMakeMachines)("a cluster from init", () => {
       expect(await stranger.run(`kvraft ${command}; echo $?`)).toMatch(/"shop" does not have.*\n4\n$/s);
     const curl = `curl -s --cacert ca.crt -u shop:${passwordOf(url)} https://db2:8001/v1/kv`;
     expect(await stranger.run(`${curl}/shop/a`)).toContain("1");
+    expect(await stranger.run(`${curl.replace("8001", "5001")}/shop/a`)).toBe("1");
     expect(await stranger.run(`${curl}/secret`)).toContain("ErrPermission");
     expect(
       await stranger.run("curl -s --cacert ca.crt -w %{http_code} -o /dev/null https://db3:8001/readyz"),
@@ -284,6 +285,21 @@ describe.skipIf(!canMakeMachines)("without secure: true", () => {
     );
     db1.write("kvraft.yml", alone(secure));
     expect(await db1.run("kvraft server kvraft.yml; echo $?")).toMatch(/the file has secure: true.*\n2\n$/s);
+  }, 60_000);
+
+  test("the main port offers other machines no protocol that only loopback has", async () => {
+    const { db1, stranger } = await secureMachines();
+    db1.write("kvraft.yml", "servers: [db1]\nlisten: 0.0.0.0:5001\nhttp: 8001\netcd: 2379\nsecure: false\n");
+    await db1.start();
+    await db1.run(`kvraft put secret ${secret} ${patiently}`);
+    const curl = "curl -s -m 10 -o /dev/null -w %{http_code}";
+    for (const request of [
+      "/v1/kv/secret",
+      "/version",
+      "/v3/kv/put -d {}",
+      "/version --http2-prior-knowledge",
+    ])
+      expect(await stranger.run(`${curl} http://db1:5001${request}; echo`)).toBe("000\n");
   }, 60_000);
 
   test("a name below localhost counts as loopback only where it leads there", async () => {

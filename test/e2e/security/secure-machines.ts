@@ -95,6 +95,10 @@ export async function whatStrangerGets(stranger, { host = "db1", http = 8001, et
       commands.map((command) => `kvraft -e ${host} --timeout 700ms${flag} ${command}`),
     ),
     ...["http", "https"].flatMap((scheme) => [
+      // main-port.test.ts tries every route and method there.
+      `curl -ksf -m 10 ${scheme}://${host}:5001/v1/kv/secret`,
+      `curl -ksf -m 10 ${scheme}://${host}:5001/metrics`,
+      `curl -ksf -m 3 -d '${etcdCalls["kv/range"]}' ${scheme}://${host}:5001/v3/kv/range`,
       ...httpPaths.map((path) => `curl -ksf -m 10 '${scheme}://${host}:${http}/v1/${path}'`),
       `curl -ksf -m 10 -X PUT -d 1 ${scheme}://${host}:${http}/v1/kv/stranger`,
       // The gateway reports the error of a stream in its body.

@@ -37,6 +37,8 @@ export interface ClusterOptions extends Overrides {
   readonly tls?: CertificateFiles | undefined;
   /** Gives the servers `secure: true`. Clients log in as `administrator`, who must be added with `cli` first. */
   readonly key?: SecureFiles | undefined;
+  /** With `key`: the members use the main port, as in a cluster from `init`. */
+  readonly sharesPort?: boolean;
   /** See ServerProcess. */
   readonly wrapper?: readonly string[];
 }
@@ -351,7 +353,7 @@ export class Cluster {
     const path = join(this.directory, `server${index + 1}`);
     this.#ports.push(port);
     // A joining server asks for the peer port without TLS, so a proxy that ends TLS needs another port than the clients.
-    if (this.tls !== undefined) this.#peerPorts.set(port, freePorts(1)[0]!);
+    if (this.tls !== undefined && !this.#options.sharesPort) this.#peerPorts.set(port, freePorts(1)[0]!);
     this.#servers.push(new ServerProcess(`${path}.yml`, `${path}.txt`, this.#options.wrapper));
     return index;
   }

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { certifiedHostsOf, refuseOpenPorts } from "../../../src/config/exposure.ts";
 import { GivenSettings } from "../../../src/config/given-settings.ts";
+import { mainPortProtocolsOf } from "../../../src/config/main-port.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { ownServer } from "../../../src/replica/members/profile.ts";
 
@@ -66,3 +67,38 @@ test.each(["standby: URL", "listen: URL", "secure: URL"])("an error hides the pa
   const text = `servers: [db1]\n${line.replace("URL", `"kvrafts://u:1SECRET${"x".repeat(80)}@db1:5001"`)}`;
   expect(() => configOf(text)).toThrow(/^(?!.*SECRET)/s);
 });
+
+test.each([
+  [`servers: [db1]\n${secure}`, ["http", "etcd"]],
+  [`servers: [db1]\n${secure}protocols: [native]`, []],
+  [`servers: [db1]\n${secure}protocols: [etcd, native]`, ["etcd"]],
+  ["servers: [localhost]", []],
+  ["servers: [localhost]\nhttp: 8001", ["http"]],
+  ["servers: [localhost]\nhttp: 8001\netcd: 2379", ["http", "etcd"]],
+  ["servers: [localhost]\netcd: {listen: 'unix://s', httpListen: '127.0.0.1:2382'}", []],
+  ["servers: [db1]\nsecure: false\nhttp: 8001\netcd: 2379", []],
+  ["servers: [db.localhost]\nsecure: false\nhttp: 8001", []],
+  ["servers: [localhost]\nlisten: 0.0.0.0:5001\nsecure: false\nhttp: 8001\netcd: 2379", []],
+  ["servers: [localhost]\nsecure: false\nhttp: db1:8001\netcd: db1:2379", []],
+])("the main port of %j also speaks %j", (text, protocols) =>
+  expect(mainPortProtocolsOf(configOf(text))).toEqual(protocols),
+);
+
+test.each([
+  [`${secure}protocols: [http]`, "native in it"],
+  [`${secure}protocols: [native, grpc]`, "a list of native, http and etcd"],
+  ["secure: false\nprotocols: [native, http]", "only with secure: true"],
+  [`${secure}protocols: [native]\netcd: {tokenTtl: 5m}`, "etcd.listen"],
+  [`${secure}etcd: {httpListen: 'https://db1:2382'}`, "etcd.listen"],
+])("a setting that the main port cannot obey is refused: %j", (text, reason) =>
+  expect(() => configOf(`servers: [db1]\n${text}`)).toThrow(reason),
+);
+
+test.each([
+  ["", "https://db1:5001"],
+  ["etcd: {tokenTtl: 5m}", "https://db1:5001"],
+  ["etcd: {advertise: 'https://lb:443'}", "https://lb:443"],
+  ["protocols: [native, http]", undefined],
+])("with %j, the list of members names %j for etcd's API", (text, url) =>
+  expect(ownServer(configOf(`servers: [db1]\n${secure}${text}`)).etcdUrl).toBe(url),
+);

@@ -220,7 +220,7 @@ describe("a configuration with a problem", () => {
     [
       "an unknown key that is similar to no other",
       `me: 0\n${three}colour: red\n`,
-      `n.yml:6: unknown key "colour" (the nearest are logLevel, logFormat, clusterKey); "kvraft config example" prints all settings`,
+      `n.yml:6: unknown key "colour" (the nearest are logLevel, protocols, logFormat); "kvraft config example" prints all settings`,
     ],
     [
       "an unknown key of a section",

@@ -190,6 +190,9 @@ KVRAFT_REJOIN: "true"
 {{- end }}
 KVRAFT_MEMBERSHIP_WHENREMOVED: wait
 KVRAFT_SECURE: {{ include "kvraft.isSecure" . | default "false" | quote }}
+{{- with .Values.protocols }}
+KVRAFT_PROTOCOLS: {{ join "," . | quote }}
+{{- end }}
 {{- if .Values.tls.secret }}
 KVRAFT_CACERT: /etc/kvraft-tls/ca.crt
 {{- end }}

@@ -33,6 +33,7 @@ export const authMethods: readonly GrpcMethod[] = [
     isPublic: true,
     checksToken: true,
     async answer(call) {
+      if (call.isStranger) return { ...done(call), enabled: true };
       await call.db.catchUp(asServer(call));
       const { isEnabled, revision } = usersOf(call).meta;
       return { ...done(call), enabled: isEnabled, authRevision: BigInt(revision + 1) };
@@ -81,5 +82,6 @@ async function authenticate(
     },
   );
   if (token === "") throw errors.authNotEnabled;
+  call.isStranger = false;
   return { ...done(call), token };
 }

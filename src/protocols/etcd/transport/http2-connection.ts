@@ -119,7 +119,9 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined {
     this.use("request");
     if (!headers.get("content-type")?.startsWith("application/grpc"))
-      return new PlainStream(this, stream, headers);
+      return this.calls.mainPortClients.has(this.client)
+        ? void stream.reset(errorCode.http11Required)
+        : new PlainStream(this, stream, headers);
     if (this.calls.readiness.isReady) return new GrpcStream(this, stream, headers);
     // Refuse the stream while the member is not ready, as during a repair. gRPC retries a refused call elsewhere, even a
     // write.

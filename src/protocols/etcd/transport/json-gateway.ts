@@ -35,7 +35,13 @@ export async function answerJson(
     return errorResponse(new EtcdError(code.invalidArgument, messageOf(error).slice(0, 500)));
   }
   const { refusal } = calls.readiness;
-  if (refusal !== undefined) return errorResponse(ownError(code.unavailable, refusal));
+  if (refusal !== undefined) {
+    // The refusal may name the other site, and no login has been checked yet.
+    const text = calls.isGuarded(request.client)
+      ? 'this cluster takes no calls; "kvraft status" says why'
+      : refusal;
+    return errorResponse(ownError(code.unavailable, text));
+  }
   if (!(await calls.readiness.wait(request.signal, timeoutMsMax))) return errorResponse(errors.timedOut);
   const transport = new JsonTransport(calls, method, request);
   const { call } = transport;

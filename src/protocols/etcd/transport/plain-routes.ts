@@ -4,7 +4,7 @@ import { HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import type { Calls } from "../calls.ts";
 import { methodsByRoute } from "../methods.ts";
-import { apiVersion, clusterVersion } from "../version.ts";
+import { versionFieldsOf } from "../version.ts";
 import { errorResponse, type PlainRequest } from "./plain-request.ts";
 import { probeMethods, probePages } from "./probe-pages.ts";
 
@@ -65,19 +65,6 @@ type Page = (
 ) => HttpResponse | Promise<HttpResponse>;
 
 const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
-  [
-    "/version",
-    ({
-      host: {
-        build: { version },
-      },
-    }) =>
-      jsonResponse({
-        etcdserver: apiVersion,
-        etcdcluster: clusterVersion,
-        storage: clusterVersion,
-        kvraft: version,
-      }),
-  ],
+  ["/version", ({ host }) => jsonResponse(versionFieldsOf(host.build))],
   ...probePages,
 ]);

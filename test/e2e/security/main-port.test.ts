@@ -1,0 +1,111 @@
+// Goal: the main port of a secure server speaks three protocols, and gives a machine without credentials nothing.
+import { afterAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { keyHolderServerName } from "../../../src/rpc/key-proof.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
+import { makeSecureFiles } from "../cluster-security.ts";
+import { pathOf, textOf } from "../etcd/clients.ts";
+import { asRoot, etcdClientOf, patiently, started } from "./main-port-cluster.ts";
+import { askGrpc, askHttp1, askHttp2, open, openHttp2, whatMainPortTells } from "./main-port-stranger.ts";
+
+afterAll(cleanUp);
+
+test("each member serves HTTP and etcd's API to a user, and MemberList names the main ports", async () => {
+  await using cluster = await started({ nodes: 3 });
+  const [port] = cluster.ports;
+  expect((await askHttp1(port, {}, "PUT /v1/kv/a", { ...asRoot, body: "1" })).status).toBe(201);
+  using client = await etcdClientOf(cluster, 1);
+  const watch = await client.watch({ key: "a", startRevision: 1 });
+  expect(textOf((await watch.until("the event", () => watch.events()[0])).kv.value)).toBe("1");
+  const urls = cluster.ports.map((each) => `https://127.0.0.1:${each}`).sort();
+  await until("all URLs are listed", async () => {
+    const { members } = await client.call("MemberList");
+    return Bun.deepEquals(members.flatMap(({ clientURLs }) => clientURLs).sort(), urls);
+  });
+  const range = { headers: { Authorization: client.headers.token }, body: '{"key":"YQ=="}' };
+  expect((await askHttp1(cluster.ports[2], {}, "POST /v3/kv/range", range)).body).toContain('"value":"MQ=="');
+  expect(JSON.parse((await askHttp1(port, {}, "GET /version")).body)).toMatchObject({
+    version: expect.any(String),
+    etcdserver: "3.7.0",
+  });
+  expect((await askHttp1(port, {}, "GET /metrics", asRoot)).body).toContain("kvraft_has_leader 1");
+  expect((await askHttp1(port, {}, "GET /", asRoot)).status).toBe(404);
+  expect((await askHttp1(port, {}, "GET /readyz/leader")).body).toBe("ok\n");
+
+  const both = open(port, { ALPNProtocols: ["h2", "http/1.1"] });
+  await new Promise((resolve) => both.on("secureConnect", resolve));
+  expect(both.alpnProtocol).toBe("http/1.1");
+  both.destroy();
+  using session = openHttp2(port, {});
+  expect(await askHttp2(session, { ":path": "/version" })).toMatchObject({ resetCode: 13 });
+  expect((await askHttp1(port, "cleartext", "GET /version")).body).toContain("begin the URL with https://");
+  expect((await askHttp1(port, { servername: keyHolderServerName }, "GET /version")).text).toBe("");
+
+  expect(await cluster.stop(1)).toBe(0);
+  expect((await watch.ended).details).toBe("etcdserver: server stopped");
+});
+
+test("a client without credentials learns nothing: during the formation, afterwards, and at a standby", async () => {
+  await using forming = new Cluster({ key: makeSecureFiles(), nodes: 3 });
+  forming.servers[0].start();
+  await until("the port is open", () => forming.logOf(0).includes("on the main port"));
+  const whileForming = whatMainPortTells(forming.ports[0], false);
+
+  await using primary = await started();
+  expect(await whatMainPortTells(primary.ports[0])).toEqual([]);
+  const standbyOf = { standby: { of: `kvraft://${primary.address(0)}` } };
+  await using standby = new Cluster({ key: primary.key, nodes: 1, settings: standbyOf });
+  standby.servers[0].start();
+  expect((await standby.cli(["get", "secret", patiently])).stdout).toBe("hunter2\n");
+  expect(await whatMainPortTells(standby.ports[0])).toEqual([]);
+
+  await until(
+    "the promotion",
+    async () => (await standby.cli(["standby", "promote", "--yes", patiently])).code === 0,
+  );
+  expect(await whatMainPortTells(primary.ports[0], false)).toEqual([]);
+  expect(await whileForming).toEqual([]);
+}, 180_000);
+
+test("a missing or revoked client certificate is refused in the client's protocol", async () => {
+  const ca = await TestCa.make(temporaryDirectory());
+  const [server, root] = [await ca.server(), await ca.client("root")];
+  await ca.revoke();
+  const tls = { cert: server.cert, key: server.key, clientCa: server.ca, crl: ca.crl };
+  await using cluster = await started({ settings: { tls } });
+  const [port] = cluster.ports;
+  const certified = { cert: readFileSync(root.cert), key: readFileSync(root.key) };
+  expect((await askHttp1(port, certified, "GET /v1/kv/secret")).body).toBe("hunter2");
+  for (const way of [{}, { ALPNProtocols: ["http/1.1"] }])
+    expect(await askHttp1(port, way, "GET /v1/kv/secret", asRoot)).toMatchObject({
+      status: 403,
+      body: expect.stringContaining("requires a certificate"),
+    });
+  using without = openHttp2(port, {});
+  expect((await askGrpc(without, pathOf("AuthStatus"), {})).message).toContain("requires a certificate");
+  await using native = cluster.client({ tls: { ca: server.ca } });
+  expect(await native.get("secret").catch(({ message }) => message)).toContain("requires a certificate");
+  expect((await askHttp1(port, { servername: keyHolderServerName }, "GET /v1/kv/secret", asRoot)).text).toBe(
+    "",
+  );
+
+  using session = openHttp2(port, certified);
+  expect((await askGrpc(session, pathOf("Range"), { key: "secret" })).data.toString()).toContain("hunter2");
+  await ca.revoke(root);
+  await until("the connection is closed", () => session.destroyed || session.closed);
+});
+
+test("with protocols: [native], and on a port for members, HTTP gets no answer", async () => {
+  await using cluster = await started({ settings: { protocols: ["native", "http"] } });
+  expect((await askHttp1(cluster.ports[0], {}, "GET /version")).body).not.toContain("etcd");
+  expect((await askHttp1(cluster.ports[0], {}, "POST /v3/auth/status")).status).toBe(404);
+  expect((await askHttp1(cluster.peerPorts[0], {}, "GET /version")).text).toBe("");
+  await cluster.stop(0);
+  cluster.configure(0, undefined, { settings: { protocols: ["native"] } });
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  expect((await askHttp1(cluster.ports[0], {}, "GET /version")).text).toBe("");
+});
