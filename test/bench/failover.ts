@@ -1,11 +1,15 @@
 /**
  * 16 clients put through a follower, and wait for each answer. Each round has a new secure cluster of three members with
- * the default timings.
+ * the default timings. In the rows "outage", the follower loses its packets to and from the leader for `OUTAGE_MS`. Their
+ * members are open, each in a network namespace, and have 4 clients for each interface.
  *
- * @benchmark Failed requests and the longest request when the leader fails, compared with etcd (needs Go): ROUNDS=7,
- * ONLY=SIGKILL,SIGSTOP,SIGTERM
+ * @benchmark Failed requests and the longest request when the leader fails, compared with etcd (needs Go, and
+ * nftables for the outage): ROUNDS=7, ONLY=SIGKILL,SIGSTOP,SIGTERM,outage, OUTAGE_MS=400
  */
 import { makeKVClient } from "../../src/client/kv-client.ts";
+import { makeLan } from "../e2e/outside/network/faults.ts";
+import { startCluster } from "../e2e/outside/network/members.ts";
+import { writersAt } from "../e2e/outside/network/short-outages.ts";
 import { binary } from "../support/processes/binary.ts";
 import { atEnd, cleanUp } from "../support/processes/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
@@ -75,13 +79,32 @@ async function measure([start, putOf], signal: string): Promise<Round> {
   return round;
 }
 
+async function measureSignal(signal: string, add: (name: string, round: Round) => void): Promise<void> {
+  for (let round = 0; round < numberOption("ROUNDS", 7); round++)
+    for (const [name, system] of Object.entries(systems)) add(name, await measure(system, signal));
+}
+
+async function measureOutage(add: (name: string, round: Round) => void): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const writers = {};
+  for (const system of ["etcd", "kvraft"]) {
+    const { members } = stack.use(await startCluster(system, await makeLan(3)));
+    writers[system] = stack.use(writersAt(members[1], members));
+  }
+  await Bun.sleep(settlingMs);
+  const outage = { direction: "both", ms: numberOption("OUTAGE_MS", 400) };
+  for (let round = 0; round < numberOption("ROUNDS", 7); round++)
+    for (const system of ["etcd", "kvraft"])
+      for (const [name, { errors, longestMs }] of Object.entries(await writers[system].through(outage)))
+        add(system === "etcd" ? system : `${system}, ${name}`, { failed: errors.length, longestMs });
+}
+
 await runBenchmark(async () => {
   const rows = [];
-  for (const signal of namesOption("ONLY", ["SIGKILL", "SIGSTOP", "SIGTERM"])) {
+  for (const signal of namesOption("ONLY", ["SIGKILL", "SIGSTOP", "SIGTERM", "outage"])) {
     const rounds = new Map<string, Round[]>(Object.keys(systems).map((name) => [name, []]));
-    for (let round = 0; round < numberOption("ROUNDS", 7); round++)
-      for (const [name, system] of Object.entries(systems))
-        rounds.get(name).push(await measure(system, signal));
+    const add = (name: string, round: Round) => void rounds.get(name).push(round);
+    await (signal === "outage" ? measureOutage(add) : measureSignal(signal, add));
     const longestOf = (name: string): number[] => rounds.get(name).map(({ longestMs }) => longestMs);
     for (const [name, all] of rounds) {
       const failed = all.reduce((sum, round) => sum + round.failed, 0);
@@ -95,5 +118,5 @@ await runBenchmark(async () => {
     }
   }
   console.log("The failed puts of all rounds, and the longest put of a round in ms.\n");
-  printTable(["the leader gets", "system", "failed", "longest", "etcd / this"], rows);
+  printTable(["the fault", "system", "failed", "longest", "etcd / this"], rows);
 });

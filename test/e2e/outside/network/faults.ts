@@ -85,3 +85,16 @@ export async function begin(
   await outputOf([...machine.lanLauncher, "nft", "-f", "-"], { stdin });
   return () => shell(machine.lanLauncher, `nft delete ${table}`);
 }
+
+/** Begins an outage between two machines. The kernel ends it after `ms`, however busy this process is. */
+export async function beginOutage(ms: number, direction: Direction, machine: Machine, other: Machine) {
+  const [out, back] = [`${machine.address} . ${other.address}`, `${other.address} . ${machine.address}`];
+  const ways = { out: [out], in: [back], both: [out, back] }[direction];
+  const stdin = `table bridge outages
+    delete table bridge outages
+    table bridge outages {
+      set ways { type ipv4_addr . ipv4_addr; timeout ${ms}ms; elements = { ${ways} }; }
+      chain faults { type filter hook forward priority 0; ip saddr . ip daddr @ways drop; }
+    }\n`;
+  await outputOf([...machine.lanLauncher, "nft", "-f", "-"], { stdin });
+}
