@@ -6,8 +6,9 @@ import { sectionNames } from "../run/split.ts";
 import type { Table } from "../run/table.ts";
 import { bytesOfRun } from "./space-estimate.ts";
 
-/** The search pauses after so many rows. */
+/** The search pauses after so many rows or bytes. */
 const rowsPerStep = 512;
+const bytesPerStep = 1024 * 1024;
 
 /**
  * Returns the numbers of the oldest run's files that a merge would write as they are: they have no garbage, and no newer run
@@ -30,7 +31,8 @@ export function* findCleanFiles(
       if (!mayHaveGarbage(table, historyFloor)) clean.add(table);
       yield;
     }
-    for (const { parts } of newer) yield* dropShared(new RunSource(parts, open), tables, clean);
+    for (const { parts } of newer)
+      yield* dropShared(new RunSource(parts, open, { skipsOlder: true, isLazy: true }), tables, clean);
     return new Set([...clean].map(({ file }) => file.number));
   } finally {
     for (const table of tables) table.release();
@@ -49,8 +51,12 @@ function* dropShared(
   clean: Set<Table>,
 ): Generator<undefined, void, undefined> {
   try {
-    for (let [at, rows] = [0, 0]; source.isValid && clean.size > 0; source.advance()) {
-      if (++rows % rowsPerStep === 0) yield;
+    for (let [at, rows, bytes] = [0, 0, 0]; source.isValid && clean.size > 0; source.advance()) {
+      bytes += source.recordEnd - source.keyStart;
+      if (++rows === rowsPerStep || bytes >= bytesPerStep) {
+        [rows, bytes] = [0, 0];
+        yield;
+      }
       const key = source.bytes.subarray(source.keyStart, source.keyEnd);
       while (at < tables.length && compareBytes(tables[at]!.file.largest, key) < 0) at++;
       const table = tables[at];

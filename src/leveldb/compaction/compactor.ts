@@ -451,7 +451,10 @@ export class Compactor implements WorkerService {
     const open = (file: TableFile) => this.#open(file);
     const inputs = this.#runsOf(merge.inputs);
     if (this.#reading?.merge !== merge) this.#closeSources();
-    this.#reading ??= { merge, sources: inputs.map((run) => new RunSource(run.parts, open)) };
+    this.#reading ??= {
+      merge,
+      sources: inputs.map((run) => new RunSource(run.parts, open, { isLazy: true })),
+    };
     const names = inputs.flatMap((run) =>
       run.parts.map(({ file }) => `"${runPath(this.#directory, file.number)}"`),
     );

@@ -40,10 +40,11 @@ export interface MergeRules extends Retention {
 }
 
 /**
- * One step of a merge handles at most this number of versions. A key may have a million versions, and the caller of
- * `step` must be able to pause between them.
+ * One step of a merge ends after this many versions or bytes. A key may have a million versions, or hundreds of large ones,
+ * and the caller of `step` must be able to pause between them.
  */
 const versionsPerStepMax = 256;
+const bytesPerStepMax = 64 * 1024;
 
 /**
  * A source in the heap of a merge. `high` and `low` are the first eight bytes of the source's current key, as two
@@ -111,6 +112,8 @@ interface OpenKey {
  * of one key, but a key with many versions takes several steps.
  */
 export class Merge {
+  /** The size of the rows that the merge has passed, also of those that it has dropped. */
+  readBytes = 0;
   readonly #rules: MergeRules;
   /** Scratch buffer for a row that the merge modifies. Reusing it is safe, because `RowSink.add` copies the row. */
   #scratch = new Uint8Array(1024);
@@ -146,9 +149,11 @@ export class Merge {
    * calls: see `isBetweenKeys`. Throws DecodeError if a record is corrupt. Do not call this after the merge is done.
    */
   step(sink: RunRowSink): number {
-    if (this.#open !== undefined) return this.#continueKey(sink, this.#open);
+    const untilBytes = this.readBytes + bytesPerStepMax;
+    if (this.#open !== undefined) return this.#continueKey(sink, this.#open, untilBytes);
     const heap = this.#heap;
     const head = heap[0]!;
+    head.source.loadValue?.();
     const { bytes, keyStart, keyEnd, recordEnd, sequence } = head.source;
     const { high, low } = head;
     this.#advanceFirst();
@@ -165,7 +170,7 @@ export class Merge {
     const open = this.#openKey(head.layer, bytes, keyStart, keyEnd, recordEnd, sequence);
     this.#open = open;
     this.#addVersion(sink, open, head.layer, bytes, keyEnd, recordEnd, sequence);
-    return 1 + this.#continueKey(sink, open);
+    return 1 + this.#continueKey(sink, open, untilBytes);
   }
 
   /** Handles a key that has only one version in all sources. This is the common case. */
@@ -241,16 +246,17 @@ export class Merge {
 
   /**
    * Continues to merge the key `open.key`, of which only some versions have been merged so far. Reads at most
-   * `versionsPerStepMax` more versions, and returns how many it read.
+   * `versionsPerStepMax` more versions, stops when `readBytes` reaches `untilBytes`, and returns how many it read.
    */
-  #continueKey(sink: RunRowSink, open: OpenKey): number {
+  #continueKey(sink: RunRowSink, open: OpenKey, untilBytes: number): number {
     for (let count = 0; ; count++) {
       const head = this.#heap[0];
       if (head === undefined || !isSameKey(head, open.key, 0, open.key.length)) {
         this.#open = undefined;
         return count;
       }
-      if (count === versionsPerStepMax) return count;
+      if (count === versionsPerStepMax || this.readBytes >= untilBytes) return count;
+      head.source.loadValue?.();
       const { bytes, keyEnd, recordEnd, sequence } = head.source;
       this.#addVersion(sink, open, head.layer, bytes, keyEnd, recordEnd, sequence);
       this.#advanceFirst();
@@ -296,7 +302,8 @@ export class Merge {
   }
 
   #scratchFor(length: number): Bytes {
-    if (length > this.#scratch.length) this.#scratch = new Uint8Array(2 * length);
+    if (length > this.#scratch.length)
+      this.#scratch = new Uint8Array(length + Math.min(length, bytesPerStepMax));
     return this.#scratch;
   }
 
@@ -312,6 +319,7 @@ export class Merge {
   #advanceFirst(): void {
     const heap = this.#heap;
     const head = heap[0]!;
+    this.readBytes += head.source.recordEnd - head.source.keyStart;
     head.source.advance();
     if (head.source.isValid) head.note();
     else {

@@ -5,8 +5,9 @@ import type { RowSource } from "../run/row-stream.ts";
 import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-writer.ts";
 import { Merge, type MergeRules } from "./merge.ts";
 
-/** Number of keys that `work` merges between checks of its deadline. Reading the clock for every key would be slow. */
+/** `work` checks its deadline after this many keys or bytes. Reading the clock for every key would be slow. */
 const keysPerLook = 128;
+const bytesPerLook = 1024 * 1024;
 /** Length of one time slice of a flush or merge, in ms. The worker handles new messages between slices. */
 const sliceMs = 4;
 
@@ -63,7 +64,8 @@ export class RunBuild {
   #work(): boolean {
     const untilMs = this.#env.monotonicMs() + sliceMs;
     do {
-      for (let count = 0; count < keysPerLook; count++) {
+      const untilBytes = this.#merge.readBytes + bytesPerLook;
+      for (let count = 0; count < keysPerLook && this.#merge.readBytes < untilBytes; count++) {
         if (this.#isOver) return this.#end();
         this.#step();
       }

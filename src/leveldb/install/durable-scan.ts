@@ -14,10 +14,11 @@ import type { Table } from "../run/table.ts";
 import { RowChunkWriter } from "./row-chunk.ts";
 
 /**
- * One call of `read()` stops after it has examined about this many rows, so that it does not block the event loop for long.
- * It then returns a short chunk. The chunk is empty if all examined rows were obsolete.
+ * One call of `read()` stops after it has examined about this many rows, or has dropped this many bytes, so that it does not
+ * block the event loop for long. It then returns a short chunk. The chunk is empty if all examined rows were obsolete.
  */
 const versionsPerReadMax = 4096;
+const droppedBytesPerReadMax = 4 * 1024 * 1024;
 /** A CORRUPTION error of a scan lists at most this many file names. */
 const filesNamed = 16;
 
@@ -63,6 +64,7 @@ export class DurableScan {
   readonly #chunk = new RowChunkWriter();
   readonly #sink: RunRowSink;
   readonly #rules: MergeRules;
+  readonly #withHistory: boolean;
   #merge: Merge | undefined;
   #isAtLimit = false;
   #isClosed = false;
@@ -81,6 +83,7 @@ export class DurableScan {
     // version of each key.
     const floor = withHistory || withLastDropped ? this.historyFloor : Infinity;
     this.#rules = { ...retention, isBottom: true, historyFloor: floor };
+    this.#withHistory = withHistory;
     this.applied = applied;
     this.sequence = sequence;
     this.#closed = closed;
@@ -132,7 +135,12 @@ export class DurableScan {
     const chunk = this.#chunk;
     chunk.reserve(bytesMax);
     let versions = 0;
-    while (versions < versionsPerReadMax && chunk.length < bytesMax) {
+    const untilBytes = merge.readBytes + droppedBytesPerReadMax;
+    while (
+      versions < versionsPerReadMax &&
+      chunk.length < bytesMax &&
+      merge.readBytes - chunk.length < untilBytes
+    ) {
       if (merge.isDone || this.#isAtLimit) return chunk.length === 0 ? undefined : chunk.take(bytesMax);
       versions += merge.step(this.#sink);
     }
@@ -149,7 +157,7 @@ export class DurableScan {
     };
     for (const parts of this.#parts) {
       const states = parts.map(({ table, from }) => ({ file: table.file, from }));
-      this.#sources.push(new RunSource(states, open));
+      this.#sources.push(new RunSource(states, open, { skipsOlder: !this.#withHistory, isLazy: true }));
     }
     this.#merge = new Merge(this.#sources, this.#rules);
     return this.#merge;

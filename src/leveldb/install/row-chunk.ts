@@ -25,6 +25,8 @@ import type { RowSource, RunRowSink } from "../run/row-stream.ts";
 
 /** The maximum size of a row's header, in bytes. The header consists of three varints. */
 const rowHeaderBytesMax = 24;
+/** A buffer grows by a quarter more than it needs, but a single row counts for that only up to this size. */
+const spareBytesMax = 256 * 1024;
 
 /** A decoded row of a chunk. `key` and `record` point into the chunk's memory and are not copies. */
 export interface LiveRow {
@@ -193,11 +195,13 @@ export class RowChunkWriter implements RunRowSink {
     const ends = this.#ends;
     let count = ends.length;
     while (count > 1 && ends[count - 1]! > bytesMax) count--;
-    const end = count === 0 ? 0 : ends[count - 1]!;
-    const taken = this.#bytes.subarray(0, end);
-    const rest = this.#bytes.slice(end, this.#length);
-    this.#bytes = rest;
-    this.#length = rest.length;
+    if (count === 0) return emptyBytes;
+    const [bytes, end] = [this.#bytes, ends[count - 1]!];
+    // The smaller part is copied, and the larger one keeps the buffer. So a short chunk holds no large row in memory.
+    const isShort = end < this.#length - end;
+    const taken = isShort ? bytes.slice(0, end) : bytes.subarray(0, end);
+    this.#bytes = isShort ? bytes.subarray(end) : bytes.slice(end, this.#length);
+    this.#length -= end;
     this.#ends = ends.slice(count).map((other) => other - end);
     return taken;
   }
@@ -210,7 +214,7 @@ export class RowChunkWriter implements RunRowSink {
   #makeRoom(count: number): void {
     const wanted = this.#length + count;
     if (wanted <= this.#bytes.length) return;
-    const larger = new Uint8Array(wanted + (wanted >> 2));
+    const larger = new Uint8Array(wanted + (Math.min(wanted, this.#length + spareBytesMax) >> 2));
     larger.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = larger;
   }

@@ -36,8 +36,9 @@ export interface TombstoneIterator {
 }
 
 const bytesMax = 2 * 1024 * 1024;
-/** One survey passes at most this many tombstones and known gaps, so that a step of an iterator stays short. */
+/** One survey passes at most this many tombstones and known gaps, or bytes of names, so that a step stays short. */
 const surveyedMax = 256;
+const surveyedBytesMax = 1024 * 1024;
 
 /**
  * Remembers where the store has only tombstones, so that iterators pass them once and jump over them from then on. A put
@@ -95,12 +96,14 @@ export class Gaps {
   /** Joins the tombstones and gaps from `first` on into one gap. */
   #survey(first: Bytes, isForward: boolean): void {
     const iterator = this.#open();
-    let [start, end, since, tombstones] = [first, first, 0, 0];
+    let [start, end, since, tombstones, bytes] = [first, first, 0, 0, 0];
     try {
       if (isForward) iterator.seek(first);
       else iterator.seekBefore(successorOf(first));
       for (let visits = 0; visits < surveyedMax && iterator.valid() && iterator.isDeleted(); visits++) {
+        if (bytes >= surveyedBytesMax) break;
         const key = iterator.key();
+        bytes += key.length;
         const known = this.#list.find(key);
         if (visits === 0 || !isForward) start = known?.start ?? key;
         if (visits === 0 || isForward) end = known?.end ?? successorOf(key);

@@ -32,8 +32,9 @@ const bytesMax = 16 * 1024 * 1024;
 const spanKeys = 256;
 const spanKeysMin = spanKeys / 8;
 const spanKeysMax = spanKeys * 4;
-/** One scan ends after this many keys and tombstones. */
+/** One scan ends after this many keys and tombstones, or bytes of their names. */
 const visitsMax = 1024;
+const visitedBytesMax = 4 * 1024 * 1024;
 /** One call adds up at most this many counted spans. */
 const spansMax = 1024;
 /** A write into a counted span costs a lookup. This many cost as much as counting it anew. */
@@ -124,10 +125,12 @@ export class KeyCounter {
   #scan(start: Bytes, end: Bytes, sequence: number, keysMax = spanKeys): Counted {
     const iterator = this.#source.open(sequence);
     try {
-      let count = 0;
+      let [count, bytes] = [0, 0];
       iterator.seek(start);
       for (let visits = 0; iterator.valid() && iterator.compareKey(end) < 0; visits++, iterator.next()) {
-        if (count === keysMax || visits === visitsMax) return { count, end: copyBytes(iterator.key()) };
+        if (count === keysMax || visits === visitsMax || bytes >= visitedBytesMax)
+          return { count, end: copyBytes(iterator.key()) };
+        bytes += iterator.keyBytes();
         if (!iterator.isDeleted()) count++;
       }
       return { count, end };

@@ -7,6 +7,7 @@ import type { Memtable } from "../memtable/memtable.ts";
 import { foldLife, type Generation, type KeyHead, type WholeHead } from "../record.ts";
 import type { Run } from "../run/run.ts";
 import type { Section } from "../run/section.ts";
+import { sectionNames } from "../run/split.ts";
 import { ShownRow } from "./shown-row.ts";
 
 /** The memtables and runs of one state, newest first. Without a `stamp`, all writes of a memtable count. */
@@ -93,10 +94,18 @@ function find(
     const table = runs[at]!.tableOf(key, hash);
     if (table === undefined || table.footer.sequenceMin > sequence) continue;
     const { newest, deleted, older } = reads === "rows" ? table.rows : table.heads;
+    const isPast = sequence < table.footer.sequenceMax;
+    if (isPast && reads === "rows" && table.hasHugeValues) {
+      // A search of the rows would read a value or two in each section that lacks the version.
+      const name = sectionNames.find((each) => show(table.heads[each], key, sequence, fillCache));
+      if (name === undefined) continue;
+      if (!table.heads[name].hasHeads || show(table.rows[name], key, row.modified, fillCache))
+        return memory.length + at;
+      throw table.damaged("a head has no row");
+    }
     const isFound =
       show(newest, key, sequence, fillCache) ||
-      (sequence < table.footer.sequenceMax &&
-        (show(deleted, key, sequence, fillCache) || show(older, key, sequence, fillCache)));
+      (isPast && (show(deleted, key, sequence, fillCache) || show(older, key, sequence, fillCache)));
     if (isFound) return memory.length + at;
   }
   return -1;

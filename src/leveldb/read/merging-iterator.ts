@@ -170,6 +170,12 @@ export class MergingIterator {
     return this.#validCursor().key;
   }
 
+  /** Same as `this.key().length`, but without allocating. */
+  keyBytes(): number {
+    const { keyStart, keyEnd } = this.#validCursor().keyPlace;
+    return keyEnd - keyStart;
+  }
+
   /** Same as `compareBytes(this.key(), key)`, but without allocating. */
   compareKey(key: Bytes): number {
     return this.#validCursor().compareKey(key);

@@ -76,15 +76,15 @@ export class View {
     return cursors;
   }
 
-  /** Returns cursors for the layers that may contain `key`, newest first. They reach all its versions. */
+  /** Returns cursors for the layers that may contain `key`, newest first. They reach all its versions, and read a huge value only to show it. */
   cursorsOf(key: Bytes, sequence: number): Cursor[] {
     const hash = hashKey(key);
     const runs = this.runs.filter((run) => run.tableOf(key, hash) !== undefined);
     return [
       ...this.#memoryCursors(sequence),
       ...runs.flatMap((run) => [
-        withHistory(run, sequence, {}, "newest"),
-        withHistory(run, sequence, {}, "deleted"),
+        withHistory(run, sequence, { isLazy: true }, "newest"),
+        withHistory(run, sequence, { isLazy: true }, "deleted"),
       ]),
     ];
   }

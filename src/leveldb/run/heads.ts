@@ -16,21 +16,22 @@ const smallValueBytesMax = 512;
 /** A file gets no heads if they would take more than this many times the bytes of the large values that they spare. */
 const headsPerLargeByteMax = 4;
 /**
- * Heads are collected in memory, and all versions of a key are in one file. So a section gets no heads if its keys above
- * `longKeyBytes` take more than a file usually does.
+ * Heads are collected in memory. A file ends when they reach `headsBytesFull`. But all versions of a key are in one file, so a
+ * section gets no heads if they reach `headsBytesMax`.
  */
-const longKeyBytes = 128;
-const longKeysBytesMax = 8 * 1024 * 1024;
+const headsBytesFull = 6 * 1024 * 1024;
+const headsBytesMax = 8 * 1024 * 1024;
+/** The most that the numbers of a head take. */
+const numbersBytesMax = 32;
 
 /** Collects the heads of a file while its rows are written. */
 export class HeadsBuilder {
   /**
    * The heads so far, each as `sequence keyLength length key header [valueLength]`. Most files need none, so blocks are made
-   * only at the end.
+   * only at the end. Undefined once they have become too large.
    */
-  readonly #heads = new ByteWriter(4096);
+  #heads: ByteWriter | undefined = new ByteWriter(4096);
   #largeBytes = 0;
-  #longKeysBytes = 0;
 
   /** `mayBeLarge` is false for a row that nobody reads without its value. */
   add(
@@ -41,11 +42,14 @@ export class HeadsBuilder {
     sequence: number,
     mayBeLarge: boolean,
   ): void {
-    if (keyEnd - keyStart > longKeyBytes) this.#longKeysBytes += keyEnd - keyStart;
-    if (this.#longKeysBytes > longKeysBytesMax) return;
     const heads = this.#heads;
+    if (heads === undefined) return;
     const isTombstone = isTombstoneAt(bytes, keyEnd);
     const headerEnd = isTombstone ? recordEnd : valueStart(bytes, keyEnd);
+    if (heads.length + numbersBytesMax + headerEnd - keyStart > headsBytesMax) {
+      this.#heads = undefined;
+      return;
+    }
     const valueBytes = recordEnd - headerEnd;
     if (mayBeLarge && valueBytes > smallValueBytesMax) this.#largeBytes += valueBytes;
     heads.varint(sequence);
@@ -55,14 +59,19 @@ export class HeadsBuilder {
   }
 
   get isWorthIt(): boolean {
-    if (this.#longKeysBytes > longKeysBytesMax) return false;
+    if (this.#heads === undefined) return false;
     return this.#largeBytes > 0 && this.#heads.length <= headsPerLargeByteMax * this.#largeBytes;
+  }
+
+  /** Whether the file should end, so that it keeps its heads. */
+  get isFull(): boolean {
+    return this.#heads !== undefined && this.#heads.length >= headsBytesFull && this.isWorthIt;
   }
 
   /** Hands the blocks to `sink`, and returns their index. */
   finish(sink: (block: Bytes, end: number) => void): Bytes {
     const builder = new BlockBuilder(defaultLayout, sink);
-    const reader = new ByteReader(this.#heads.view());
+    const reader = new ByteReader(this.#heads!.view());
     while (reader.remaining > 0) {
       const [sequence, keyLength, length] = [reader.varint(), reader.varint(), reader.varint()];
       const start = reader.source.length - reader.remaining;

@@ -12,6 +12,8 @@ export interface RowSource {
   readonly recordEnd: number;
   readonly sequence: number;
   advance(): void;
+  /** If a source has this method, its row may be only a head (heads.ts) until this is called. Call it once for each row. */
+  loadValue?(): void;
 }
 
 /**

@@ -6,7 +6,17 @@ import { BlocksAhead } from "./blocks-ahead.ts";
 import type { RowSource } from "./row-stream.ts";
 import type { Section } from "./section.ts";
 import { sectionNames } from "./split.ts";
-import type { Table } from "./table.ts";
+import { largeBytes, type Table } from "./table.ts";
+
+export interface RunSourceOptions {
+  /** Leaves out the older versions in a split file. */
+  readonly skipsOlder?: boolean;
+  /**
+   * Moves through the heads of a file with large values, and reads a value only in `loadValue`. Otherwise a merge would hold
+   * one value for each section of each run.
+   */
+  readonly isLazy?: boolean;
+}
 
 /**
  * Reads the rows of a run in order, with one file open at a time. If `RunPart.from` is set for a file, skips the file's rows
@@ -18,6 +28,7 @@ export class RunSource implements RowSource {
   isValid = true;
   readonly #parts: readonly RunPart[];
   readonly #open: (file: TableFile) => Table;
+  readonly #options: RunSourceOptions;
   #pointer = new RowPointer(emptyBytes);
   #part = -1;
   #table: Table | undefined;
@@ -27,7 +38,8 @@ export class RunSource implements RowSource {
   /** Number of rows read so far from the current file. */
   #rows = 0;
 
-  constructor(parts: readonly RunPart[], open: (file: TableFile) => Table) {
+  constructor(parts: readonly RunPart[], open: (file: TableFile) => Table, options: RunSourceOptions = {}) {
+    this.#options = options;
     this.#parts = parts;
     this.#open = open;
     try {
@@ -64,6 +76,11 @@ export class RunSource implements RowSource {
     this.#choose();
   }
 
+  loadValue(): void {
+    const rows = this.#sections[this.#current]!;
+    if (rows instanceof LazyRows) this.#pointer = rows.load();
+  }
+
   /** Releases the file that is being read, and ends the iteration. */
   close(): void {
     this.#table?.release();
@@ -72,7 +89,7 @@ export class RunSource implements RowSource {
   }
 
   #endPart(table: Table): void {
-    const { rows } = table.file;
+    const rows = this.#options.skipsOlder && table.footer.split ? table.footer.keys : table.file.rows;
     const isWhole = this.#parts[this.#part]!.from === undefined;
     if (isWhole && this.#rows !== rows)
       throw table.damaged(`it has ${this.#rows} rows, MANIFEST names ${rows}`);
@@ -87,8 +104,14 @@ export class RunSource implements RowSource {
     this.#rows = 0;
     const table = this.#open(part.file);
     this.#table = table;
+    const { skipsOlder = false, isLazy = false } = this.#options;
     this.#sections = sectionNames
-      .map((name) => new SectionRows(table.rows[name]))
+      .filter((name) => !skipsOlder || name !== "older")
+      .map((name) =>
+        isLazy && table.hasLargeBlocks && table.heads[name].hasHeads
+          ? new LazyRows(table.heads[name], table.rows[name])
+          : new SectionRows(table.rows[name]),
+      )
       .filter((rows) => rows.begin(part.from));
     this.#choose();
   }
@@ -106,9 +129,10 @@ export class RunSource implements RowSource {
 
 /** Goes through one section. Each method returns whether `pointer` is on a row. */
 class SectionRows {
-  readonly pointer = new RowPointer(emptyBytes);
+  pointer = new RowPointer(emptyBytes);
   readonly #section: Section;
-  readonly #ahead = new BlocksAhead(alternatingMemory());
+  readonly #memoryFor = alternatingMemory();
+  #ahead = new BlocksAhead(this.#memoryFor);
   #blockNumber = 0;
 
   constructor(section: Section) {
@@ -124,9 +148,17 @@ class SectionRows {
 
   advance(): boolean {
     const { block, row } = this.pointer;
-    if (row + 1 === block!.count) return this.#enter(this.#blockNumber + 1);
-    this.#section.load(this.pointer, block!, row + 1);
+    if (block === undefined || row + 1 === block.count) return this.#enter(this.#blockNumber + 1);
+    this.#section.load(this.pointer, block, row + 1);
     return true;
+  }
+
+  /** Lets go of a large block after its last row. Only `advance` may follow. */
+  release(): void {
+    const { block, row, bytes } = this.pointer;
+    if (bytes.length < largeBytes || row + 1 < block!.count) return;
+    this.pointer = new RowPointer(emptyBytes);
+    this.#ahead = new BlocksAhead(this.#memoryFor);
   }
 
   #enter(blockNumber: number): boolean {
@@ -134,6 +166,33 @@ class SectionRows {
     this.#blockNumber = blockNumber;
     this.#section.load(this.pointer, this.#section.rowsAhead(blockNumber, this.#ahead), 0);
     return true;
+  }
+}
+
+/** Goes through the heads of a section. A second reader follows through its rows, one step for each `load`. */
+class LazyRows extends SectionRows {
+  readonly #values: SectionRows;
+  readonly #table: Section["table"];
+  #hasBegun = false;
+
+  constructor(heads: Section, rows: Section) {
+    super(heads);
+    this.#values = new SectionRows(rows);
+    this.#table = rows.table;
+  }
+
+  override advance(): boolean {
+    this.#values.release();
+    return super.advance();
+  }
+
+  load(): RowPointer {
+    const { bytes, keyStart, keyEnd, sequence } = this.pointer;
+    const isOnRow = this.#hasBegun ? this.#values.advance() : this.#values.begin(this.pointer.key());
+    this.#hasBegun = true;
+    const row = this.#values.pointer;
+    if (isOnRow && row.sequence === sequence && row.hasKeyOf(bytes, keyStart, keyEnd)) return row;
+    throw this.#table.damaged("a head has no row");
   }
 }
 

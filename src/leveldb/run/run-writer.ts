@@ -73,6 +73,7 @@ export class RunWriter implements RunRowSink {
   /** Whether the file that is being written should end, if files usually have `usualBytes`. */
   isFull(usualBytes: number): boolean {
     const { fileBytes } = this;
+    if (this.#writer?.hasFullHeads === true) return true;
     if (fileBytes < usualBytes) return (this.#writer?.indexBytes ?? 0) >= indexBytesMax;
     return fileBytes >= Math.min(this.#leastBytes, longFileBytesMax, this.#options.fileBytesMax ?? Infinity);
   }

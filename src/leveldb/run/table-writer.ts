@@ -87,6 +87,10 @@ export class TableWriter {
     );
   }
 
+  get hasFullHeads(): boolean {
+    return this.#newest.heads?.isFull === true || this.#older.heads?.isFull === true;
+  }
+
   /** Returns a copy of the last key. Requires at least one row. */
   lastKey(): Bytes {
     assert(this.#lastLength >= 0, "a file has a row before it has a last key");

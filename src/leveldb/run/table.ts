@@ -17,6 +17,11 @@ import { dataBlocksOf, decodeFooter, type TableFooter } from "./table-footer.ts"
 
 const hugeBlockBytes = 16 * 1024;
 
+/** A block of small rows takes at most this much. */
+const usualBlockBytes = 6 * 1024;
+/** A reader holds a block of this size only while it needs the block's value. */
+export const largeBytes = 256 * 1024;
+
 type Sections = Readonly<Record<SectionName, Section>>;
 
 /** Gets each corruption that a read meets, and returns the error that the read throws. */
@@ -35,6 +40,8 @@ export class Table {
   readonly heads: Sections;
   /** Whether a block is mostly one value that is too large to be read just for its key. */
   readonly hasHugeValues: boolean;
+  /** Whether it may have a block of `largeBytes`, also among many small ones. */
+  readonly hasLargeBlocks: boolean;
   onDamage: DamageListener = (error) => error;
   /** Whether MANIFEST has dropped the file, so that only its readers keep it on the disk. */
   isObsolete = false;
@@ -62,6 +69,7 @@ export class Table {
     try {
       this.footer = this.#readFooter();
       this.hasHugeValues = this.footer.contentBytes > hugeBlockBytes * this.footer.dataBlocks;
+      this.hasLargeBlocks = this.footer.contentBytes >= usualBlockBytes * this.footer.dataBlocks + largeBytes;
       const rowsOf = (name: SectionName) =>
         new Section(this, cache, placeOfRows(file, this.footer.split, name));
       const headsOf = (name: "newest" | "older") => {
