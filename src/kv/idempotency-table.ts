@@ -18,6 +18,7 @@ import type { LogCommand } from "../wire/log-command.ts";
 import { statusNumber, statusOf } from "../wire/result-status.ts";
 import { idempotencyLifeMs, keptPayloadBytesMax } from "../wire/state-limits.ts";
 import { branchesOf, goneResult } from "./branches.ts";
+import type { Steps } from "./execution.ts";
 import { idempotencyBatchKey, idempotencyBatchOf, idempotencyPrefix } from "./keys.ts";
 import { plainResult, type Result } from "./result.ts";
 import type { State } from "./state.ts";
@@ -40,12 +41,15 @@ interface Batch {
   readonly number: number;
   readonly beganMs: number;
   bytes: Bytes;
+  /** The users whose records here have the form `data`. */
+  readonly dataOwners: Set<number>;
 }
 
+export type Principals = ReadonlySet<number> | "all";
+
 interface StoredRecord {
-  /** The principal and the key. */
-  readonly name: string;
   readonly principal: number;
+  readonly key: Bytes;
   readonly fingerprint: Bytes;
   readonly formOffset: number;
   readonly result: Result;
@@ -62,18 +66,29 @@ export class IdempotencyTable {
   readonly #bytesByPrincipal = new Map<number, number>();
   #bytes = 0;
 
-  /** Reads the table from the store. Throws DecodeError. */
   constructor(state: UsedState) {
     this.#state = state;
-    const rows = state.store.newIterator();
+  }
+
+  /** Reads the table from the store, one record in each step. Throws DecodeError. */
+  *load(): Steps<void> {
+    const rows = this.#state.store.newIterator();
     try {
       for (rows.seek(idempotencyPrefix); rows.valid(); rows.next()) {
         const number = idempotencyBatchOf(rows.key());
         if (number === undefined) break;
         const bytes = copyBytes(rows.value());
-        const batch = { number, beganMs: new ByteReader(bytes).varint(), bytes };
+        const batch = {
+          number,
+          beganMs: new ByteReader(bytes).varint(),
+          bytes,
+          dataOwners: new Set<number>(),
+        };
         this.#batches.push(batch);
-        for (const [offset, record] of recordsOf(batch)) this.#add(batch, offset, record);
+        for (const [offset, record] of recordsOf(batch)) {
+          this.#add(batch, offset, record);
+          yield;
+        }
       }
     } finally {
       rows.close();
@@ -137,22 +152,32 @@ export class IdempotencyTable {
   }
 
   clear(): void {
-    while (this.#batches.length > 0) this.#removeOldest();
+    while (this.#batches.length > 0) this.#delete(this.#batches.shift());
+    this.#positions.clear();
+    this.#bytesByPrincipal.clear();
+    this.#bytes = 0;
   }
 
-  /** Erases the payloads that may have keys or values, of these users or of all. A repeat then gets ErrResultGone. */
-  dropPayloadsOf(principals: ReadonlySet<number> | "all"): void {
-    if (principals !== "all" && ![...principals].some((each) => this.bytesOf(each) > 0)) return;
-    for (const batch of this.#batches) {
-      let isChanged = false;
+  /** Returns how many bytes `dropPayloadsOf` would write again. */
+  bytesWithPayloadsOf(principals: Principals): number {
+    return this.#withPayloadsOf(principals).reduce((sum, { bytes }) => sum + bytes.length, 0);
+  }
+
+  /**
+   * Erases the payloads that may have keys or values, of these users or of all. A repeat then gets ErrResultGone. A step
+   * visits one record. Nothing else may change the table until the last step.
+   */
+  *dropPayloadsOf(principals: Principals): Steps<void> {
+    for (const batch of this.#withPayloadsOf(principals)) {
       for (const [, { principal, formOffset, result }] of recordsOf(batch)) {
+        yield;
         if (batch.bytes[formOffset] !== form.data || (principals !== "all" && !principals.has(principal)))
           continue;
         batch.bytes[formOffset] = form.gone;
         result.payload.fill(0);
-        isChanged = true;
+        batch.dataOwners.delete(principal);
       }
-      if (isChanged) this.#write(batch);
+      this.#write(batch);
     }
   }
 
@@ -160,6 +185,12 @@ export class IdempotencyTable {
   save(): void {
     if (!this.#isNewestStored && this.#batches.length > 0) this.#write(this.#batches.last!);
     this.#isNewestStored = true;
+  }
+
+  #withPayloadsOf(principals: Principals): Batch[] {
+    return [...this.#batches].filter(({ dataOwners }) =>
+      principals === "all" ? dataOwners.size > 0 : !dataOwners.isDisjointFrom(principals),
+    );
   }
 
   #openBatch(): Batch {
@@ -171,7 +202,12 @@ export class IdempotencyTable {
     if (last !== undefined) last.bytes = this.#newest.copy();
     this.#newest.clear();
     this.#newest.varint(clockMs);
-    const batch = { number: (last?.number ?? 0) + 1, beganMs: clockMs, bytes: emptyBytes };
+    const batch = {
+      number: (last?.number ?? 0) + 1,
+      beganMs: clockMs,
+      bytes: emptyBytes,
+      dataOwners: new Set<number>(),
+    };
     this.#batches.push(batch);
     return batch;
   }
@@ -180,20 +216,26 @@ export class IdempotencyTable {
     this.#state.store.put(idempotencyBatchKey(number), copyBytes(bytes), this.#state.revision);
   }
 
-  #add({ number }: Batch, offset: number, { name, principal, result }: StoredRecord): void {
-    this.#positions.set(name, number * positionsPerBatch + offset);
+  #delete({ number }: Batch): void {
+    this.#state.store.delete(idempotencyBatchKey(number), this.#state.revision);
+  }
+
+  #add(batch: Batch, offset: number, { principal, key, formOffset, result }: StoredRecord): void {
+    this.#positions.set(nameOf(principal, key), batch.number * positionsPerBatch + offset);
+    if (batch.bytes[formOffset] === form.data) batch.dataOwners.add(principal);
     this.#count(principal, keyMemoryBytes + result.payload.length);
   }
 
   #removeOldest(): void {
     const batch = this.#batches.shift();
-    for (const [offset, { name, principal, result }] of recordsOf(batch)) {
+    for (const [offset, { principal, key, result }] of recordsOf(batch)) {
+      const name = nameOf(principal, key);
       // An expired key may have been used again.
       if (this.#positions.get(name) === batch.number * positionsPerBatch + offset)
         this.#positions.delete(name);
       this.#count(principal, -keyMemoryBytes - result.payload.length);
     }
-    this.#state.store.delete(idempotencyBatchKey(batch.number), this.#state.revision);
+    this.#delete(batch);
   }
 
   #count(principal: number, bytes: number): void {
@@ -227,15 +269,15 @@ function* recordsOf({ bytes }: Batch): Generator<[number, StoredRecord], void, u
 /** The bytes in the result are views of the batch. */
 function decodeRecord(reader: ByteReader): StoredRecord {
   const principal = reader.u32();
-  const name = nameOf(principal, reader.raw(idempotencyKeyBytes));
+  const key = reader.raw(idempotencyKeyBytes);
   const fingerprint = reader.raw(fingerprintBytes);
   const formOffset = reader.pass(1);
   const status = statusOf(reader.u8());
   if (status === undefined) throw new DecodeError("an idempotency key has a result with an unknown status");
   const [revision, branches] = [reader.varint(), reader.varint()];
   return {
-    name,
     principal,
+    key,
     fingerprint,
     formOffset,
     branches,

@@ -17,7 +17,7 @@
  *
  * 1. Entries are applied in order, each once, and none begins before the previous one has ended.
  * 2. No command lowers the revision.
- * 3. No command runs while the leases are still being loaded.
+ * 3. No command runs while the leases or the idempotency keys are still being loaded.
  * 4. A state is saved only between two revisions.
  */
 
@@ -45,6 +45,7 @@ import { executeBoots } from "./commands/boots.ts";
 import { executeClock } from "./commands/clock.ts";
 import { executeCompact } from "./commands/compact.ts";
 import { executeDelete } from "./commands/delete.ts";
+import { EraseResults } from "./commands/erase-results.ts";
 import { allowFilesOf, executeFeatureLevel } from "./commands/feature-level.ts";
 import { executePurge } from "./commands/purge.ts";
 import { executePut } from "./commands/put.ts";
@@ -55,7 +56,7 @@ import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
 import { executeUsers } from "./commands/users.ts";
 import type { DiskWaits } from "./disk-waits.ts";
-import { type Execution, type OnChange, stepBytes } from "./execution.ts";
+import { type Execution, type OnChange, type Steps, stepBytes } from "./execution.ts";
 import { ExpireExecution } from "./expiry/expire-execution.ts";
 import { Overdue } from "./expiry/overdue.ts";
 import { IdempotencyTable } from "./idempotency-table.ts";
@@ -100,7 +101,7 @@ interface Running {
  * event loop. A step visits one key of the store. This many steps take less than a millisecond.
  */
 const sliceSteps = 256;
-/** One slice of the loading of leases reads this many rows, which takes a few ms. */
+/** One slice of the loading of leases and idempotency keys reads this many, which takes a few ms. */
 const loadedRowsMax = 2048;
 
 export class StateMachine extends StateReader {
@@ -143,8 +144,8 @@ export class StateMachine extends StateReader {
 
   /**
    * Reads the state from the store again, after a snapshot has replaced the store's content. `applied` is the index of the
-   * last log entry that was applied to the new state. Throws the same errors as the constructor. Many leases are read
-   * later: see `isLoading`.
+   * last log entry that was applied to the new state. Throws the same errors as the constructor. Many leases or
+   * idempotency keys are read later: see `isLoading`.
    */
   reload(applied: number): void {
     const state = this.state;
@@ -174,14 +175,14 @@ export class StateMachine extends StateReader {
       state.progress = meta.standby?.progress ?? noProgress;
       state.events.load(meta.historyBytes);
       state.expiries.walkFrom = meta.walkFrom;
-      this.loading = meta.level >= leaseLevel ? state.leases.load() : undefined;
+      this.#idempotency = new IdempotencyTable(state);
+      this.loading = this.#load();
       this.continueLoading();
       if (meta.level >= usersLevel) state.users.load();
       store.raiseHistoryFloor(meta.compactRevision);
       this.#hash = meta.hash;
       this.#sessions = new SessionTable(this.#sessionRecords, meta.bornFloorMs);
       this.#sessions.load(readSessions(store));
-      this.#idempotency = new IdempotencyTable(state);
       const boots = store.get(bootsKey);
       state.boots = boots === undefined ? new Map() : decodeBoots(boots);
       state.bootsChanges++;
@@ -189,6 +190,11 @@ export class StateMachine extends StateReader {
     } catch (error) {
       throw asCorruption(error);
     }
+  }
+
+  *#load(): Steps<void> {
+    if (this.state.featureLevel >= leaseLevel) yield* this.state.leases.load();
+    yield* this.#idempotency.load();
   }
 
   continueLoading(): void {
@@ -276,8 +282,17 @@ export class StateMachine extends StateReader {
       command.type === "purge"
         ? executePurge(state, command, index)
         : execute(state, command, this.#sessions);
-    if (state.purgeIndex === index) this.#dropPayloadsOf("all");
-    if (losing !== undefined && result.status === "OK") this.#dropPayloadsOf(losing);
+    const erased = state.purgeIndex === index ? "all" : losing;
+    if (erased !== undefined && result.status === "OK") {
+      this.#sessions.dropPayloadsOf(erased);
+      this.#running = {
+        index,
+        data,
+        command,
+        execution: new EraseResults(this.#idempotency, erased, result),
+      };
+      return this.#beginWriting(this.#running);
+    }
     this.#record(index, command, result);
     return this.#noteResult(data, result);
   }
@@ -386,11 +401,6 @@ export class StateMachine extends StateReader {
     return this.#noteResult(data, result);
   }
 
-  #dropPayloadsOf(principals: ReadonlySet<number> | "all"): void {
-    this.#sessions.dropPayloadsOf(principals);
-    this.#idempotency.dropPayloadsOf(principals);
-  }
-
   /** Keeps the result of a command that has run, for its retries. */
   #record(index: number, command: LogCommand, result: Result): void {
     this.#recordInSession(index, command, result);
@@ -456,11 +466,14 @@ export class StateMachine extends StateReader {
   }
 
   #finish(running: Running): Result | undefined {
-    const { index, command, execution } = running;
-    const state = this.state;
+    this.#advance(running.index);
+    this.state.clockMs = Math.max(this.state.clockMs, running.command.timeMs);
+    return this.#beginWriting(running);
+  }
+
+  #beginWriting(running: Running): Result | undefined {
+    const [{ execution }, state] = [running, this.state];
     const { revision, events } = state;
-    this.#advance(index);
-    state.clockMs = Math.max(state.clockMs, command.timeMs);
     const steps = execution.finish(this.#noteChange);
     if (!execution.isLarge) return this.#end(running, state.waits.toEnd(steps));
     // Watchers must not see a part of a revision. They read it from the store when it is complete.

@@ -30,6 +30,9 @@ import type { AtSequence } from "./state-store.ts";
 import type { StoredBackupRecord } from "./stored-backup-record.ts";
 import type { ReadonlyUserTable } from "./users/user-table.ts";
 
+/** An iterator keeps the blocks that it has read until it is closed. */
+const countedBytesMax = 4 * 1024 * 1024;
+
 /** A large command whose changes are partly written. They have later revisions than `revision`, which readers still get. */
 export interface Writing {
   readonly steps: Steps<Result>;
@@ -50,7 +53,7 @@ export class StateReader {
   }
 
   /**
-   * Whether `leases` is still incomplete. Reading 500,000 leases takes a second, so an owner with an event loop calls
+   * Whether leases or idempotency keys are still being read. That can take a second, so an owner with an event loop calls
    * `continueLoading` in slices before it applies an entry. Otherwise the first command reads the rest.
    */
   get isLoading(): boolean {
@@ -274,8 +277,8 @@ export class StateReader {
   }
 
   /**
-   * Counts the keys from `start` on, until it has visited `visitsMax` keys and tombstones. Unlike the count of a page, it
-   * remembers nothing that writes would have to keep right.
+   * Counts the keys from `start` on, until it has visited `visitsMax` keys and tombstones, or `countedBytesMax` of their
+   * names. Unlike the count of a page, it remembers nothing that writes would have to keep right.
    */
   countKeys(start: Bytes, visitsMax: number): { readonly count: number; readonly next: Bytes | undefined } {
     const iterator = this.state.store.newIterator({
@@ -285,14 +288,16 @@ export class StateReader {
       ...this.#shown,
     });
     try {
-      let count = 0;
+      let [count, bytes] = [0, 0];
       iterator.seek(userKey(start));
       for (
         let visits = 0;
         iterator.valid() && iterator.compareKey(userKeysEnd) < 0;
         visits++, iterator.next()
       ) {
-        if (visits === visitsMax) return { count, next: iterator.key().slice(1) };
+        const key = iterator.key();
+        if (visits === visitsMax || bytes >= countedBytesMax) return { count, next: key.slice(1) };
+        bytes += key.length;
         if (!iterator.isDeleted()) count++;
       }
       return { count, next: undefined };

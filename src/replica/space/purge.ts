@@ -82,7 +82,8 @@ export class Purge {
 
   tick(): void {
     const { machine, driver, store } = this.#replica;
-    if (machine.purgeIndex <= this.finishedIndex) return;
+    // A purge that erases many stored results has its index before it is fully applied.
+    if (machine.purgeIndex <= this.finishedIndex || machine.purgeIndex > driver.applied.index) return;
     if (driver.applier.isInstalling || driver.isRetired || store.failure !== undefined) return;
     this.#work ??= this.#run(machine.purgeIndex);
     if (this.#work.next().done === true) this.#work = undefined;

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { atOnceLimits } from "../../../../src/kv/execution.ts";
 import { routes } from "../../../../src/protocols/http/api/routes.ts";
 import { idempotencyLimits } from "../../../../src/replica/member-memory.ts";
 import { minClusterLevel } from "../../../../src/wire/feature-level.ts";
@@ -9,7 +10,11 @@ import { HttpWorld } from "./http-world.ts";
 const keyed = (key: string, body = "", more = {}) => ({ body, headers: { "Idempotency-Key": key, ...more } });
 const increment = '{"then":[{"type":"increment","key":"n"}]}';
 const limits = { ...idempotencyLimits };
-afterEach(() => Object.assign(idempotencyLimits, limits));
+const usualAtOnce = { ...atOnceLimits };
+afterEach(() => {
+  Object.assign(idempotencyLimits, limits);
+  Object.assign(atOnceLimits, usualAtOnce);
+});
 
 async function answerOf(world: HttpWorld, line: string, asked) {
   const { status, body } = await world.ask(line, asked);
@@ -173,23 +178,30 @@ test("until the cluster is finalized, the header is refused", async () => {
   expect(await world.statusOf("PUT /v1/kv/a")).toBe(201);
 });
 
-test("a purge removes a value from the stored answers, and a repeat is still not applied", async () => {
-  const world = await HttpWorld.start(3);
-  const secret = "hunter2-5f1c0b7e9a3d";
-  const hasSecret = ({ disk }) =>
-    [...disk.snapshot().keys()].some((path) => Buffer.from(disk.raw(path)).includes(secret));
-  await world.ask("PUT /v1/kv/password", { body: secret });
-  const reading = keyed("read", '{"then":[{"type":"get","key":"password"},{"type":"increment","key":"n"}]}');
-  expect(await answerOf(world, "POST /v1/txn", reading)).toContain(secret);
-  const created = await answerOf(world, "PUT /v1/kv/other", keyed("put", "1"));
-  await world.ask("DELETE /v1/kv/password");
-  expect(world.machines.every(hasSecret)).toBe(true);
-  await world.wait(world.client().purge());
-  expect(world.machines.some(hasSecret)).toBe(false);
-  for (const at of world.machines) {
-    expect(await answerOf(world, "POST /v1/txn", { ...reading, at })).toMatch(/ErrResultGone/);
-    expect(await answerOf(world, "PUT /v1/kv/other", { ...keyed("put", "1"), at })).toBe(created);
-  }
-  expect(await answerOf(world, "GET /v1/kv/n")).toBe("200 1");
-  await world.stop();
-});
+test.each(["at once", "in slices"])(
+  "a purge removes a value from the stored answers %s, and a repeat is still not applied",
+  async (pace) => {
+    if (pace === "in slices") atOnceLimits.deletedBytes = 0;
+    const world = await HttpWorld.start(3);
+    const secret = "hunter2-5f1c0b7e9a3d";
+    const hasSecret = ({ disk }) =>
+      [...disk.snapshot().keys()].some((path) => Buffer.from(disk.raw(path)).includes(secret));
+    await world.ask("PUT /v1/kv/password", { body: secret });
+    const reading = keyed(
+      "read",
+      '{"then":[{"type":"get","key":"password"},{"type":"increment","key":"n"}]}',
+    );
+    expect(await answerOf(world, "POST /v1/txn", reading)).toContain(secret);
+    const created = await answerOf(world, "PUT /v1/kv/other", keyed("put", "1"));
+    await world.ask("DELETE /v1/kv/password");
+    expect(world.machines.every(hasSecret)).toBe(true);
+    await world.wait(world.client().purge());
+    expect(world.machines.some(hasSecret)).toBe(false);
+    for (const at of world.machines) {
+      expect(await answerOf(world, "POST /v1/txn", { ...reading, at })).toMatch(/ErrResultGone/);
+      expect(await answerOf(world, "PUT /v1/kv/other", { ...keyed("put", "1"), at })).toBe(created);
+    }
+    expect(await answerOf(world, "GET /v1/kv/n")).toBe("200 1");
+    await world.stop();
+  },
+);
