@@ -36,7 +36,7 @@ export class BackupWriter {
   #meta: Bytes | undefined;
 
   /** Creates the file. Throws EXISTS, LOCKED or IO_ERROR when this fails. */
-  constructor(path: string, keepsLastEvents = true) {
+  constructor(path: string, keepsLastEvents = false) {
     this.#events = keepsLastEvents ? new LastEventRows() : undefined;
     this.#file = new SqliteBackupWriter(path);
   }
@@ -68,8 +68,8 @@ export class BackupWriter {
     const fields = fieldsOf(backup);
     const all = new Map(fields).set("checksum", this.#checksum.finish(fields));
     this.#file.finish(writer === undefined ? all : all.set("writer", encodeWriter(writer)));
-    const events = this.#events?.eventsOf(revision) ?? [];
-    return events.length === 0 ? backup : { ...backup, lastEvents: () => events };
+    const events = this.#events;
+    return events === undefined ? backup : { ...backup, lastEvents: () => events.eventsOf(revision) };
   }
 
   /** Removes the unfinished file. Does nothing after `finish`. */

@@ -39,7 +39,7 @@ export interface Backup {
    * Returns the events of `revision`, or none if they are unknown. They come from the live state; a backup file does not
    * store them.
    */
-  readonly lastEvents?: () => readonly LastEvent[];
+  readonly lastEvents?: () => Iterable<LastEvent>;
   /** The cluster's standby role. Only a quorum recovery sets it; a backup file never stores it. */
   readonly standby?: StandbyMeta | undefined;
 }

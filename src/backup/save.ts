@@ -31,7 +31,7 @@ export interface SaveOptions {
   readonly version: string;
   /** Identifies the backup member that writes the file. Only an automatic backup has a writer. */
   readonly writer?: Writer | undefined;
-  /** If false, the result lacks `lastEvents`, which take as much memory as the names of a large deletion. */
+  /** If true, the result has `lastEvents`, which take as much memory as the names of a large deletion. */
   readonly keepsLastEvents?: boolean;
   readonly progress: (progress: ExaminationProgress) => void;
 }
@@ -72,7 +72,7 @@ export async function saveSnapshot(
 /** Writes a backup from the data directory of a stopped node. */
 export async function saveStopped(path: string, node: StoppedState, options: SaveOptions): Promise<Backup> {
   const { createdAt, version, progress } = options;
-  const writer = new BackupWriter(path);
+  const writer = new BackupWriter(path, options.keepsLastEvents);
   try {
     let done = 0;
     for (const row of node.rows()) {

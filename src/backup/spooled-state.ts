@@ -43,7 +43,7 @@ export class SpooledState implements Disposable {
     return { ...metaOfState(this.#meta, this.#keys), keys: this.#keys, bytes: this.#bytes };
   }
 
-  lastEvents(): LastEvent[] {
+  lastEvents(): Iterable<LastEvent> {
     return this.#events.eventsOf(this.backup.revision);
   }
 
@@ -78,7 +78,7 @@ export class SpooledState implements Disposable {
       rows.isValid;
       start = rows.recordEnd, rows.advance()
     ) {
-      const revision = this.#note(currentRow(rows));
+      const revision = this.#note(currentRow(rows), this.#fileBytes + rows.recordEnd);
       if (revision === undefined) continue;
       // The bytes of positive doubles sort as their values do.
       place.writeDoubleBE(revision);
@@ -89,8 +89,8 @@ export class SpooledState implements Disposable {
     this.#fileBytes += chunk.length;
   }
 
-  /** Returns the revision by which the row is sorted, or undefined if it is not read again. */
-  #note(row: StateRow): number | undefined {
+  /** Returns the revision by which the row is sorted, or undefined if it is not. The row ends at `end` in the file. */
+  #note(row: StateRow, end: number): number | undefined {
     this.#rowCount++;
     const kind = kindOfRow(row);
     if (kind === "user") {
@@ -99,18 +99,26 @@ export class SpooledState implements Disposable {
       return row.modified;
     }
     if (kind === "meta") this.#meta = copyBytes(row.value);
-    else if (kind === "left out") this.#events.see(row);
+    else if (kind === "left out") this.#events.see(row, this.#readerOf(end, row.value.length));
     else if (row.key[0] === leasePrefix || row.key[0] === usersPrefix) return 0;
     return undefined;
+  }
+
+  #readerOf(end: number, length: number): () => Bytes {
+    return () => this.#read(end - length, length);
+  }
+
+  #read(offset: number, length: number): Bytes {
+    const bytes = this.#file.read(offset, length);
+    if (bytes.length < length) throw new DecodeError("its temporary file ends early");
+    return bytes;
   }
 
   *#sorted(): Generator<RowChunk> {
     const place = Buffer.alloc(16);
     for (const [key, length] of this.#places) {
       place.set(key);
-      const bytes = this.#file.read(place.readDoubleBE(8), length);
-      if (bytes.length < length) throw new DecodeError("its temporary file ends early");
-      yield new RowChunk(bytes, false);
+      yield new RowChunk(this.#read(place.readDoubleBE(8), length), false);
     }
   }
 }

@@ -92,7 +92,6 @@ async function writeBackup(
     createdAt,
     version,
     writer,
-    keepsLastEvents: false,
     progress: () => {},
   });
   try {

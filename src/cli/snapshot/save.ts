@@ -104,8 +104,8 @@ export const snapshotSaveCommand = defineCommand({
     const access = { ...given, keyFile, kmsKey };
     const saveOwn = (file: string) =>
       directory === undefined
-        ? saveRunning(context, call, file, server, endpoints)
-        : saveDirectory(context, file, directory, call.flags.has("uncommitted"));
+        ? saveRunning(context, call, file, { server, endpoints, isForEtcd })
+        : saveDirectory(context, file, directory, call.flags.has("uncommitted"), isForEtcd);
     const saveIn = async (temporary: string) => ({
       from: `${temporary}/backup`,
       backup: await saveOwn(`${temporary}/backup`),
@@ -241,8 +241,11 @@ async function saveRunning(
   context: Context,
   call: Call,
   path: string,
-  server: Address | undefined,
-  endpoints: Endpoints | undefined,
+  {
+    server,
+    endpoints,
+    isForEtcd,
+  }: { server: Address | undefined; endpoints: Endpoints | undefined; isForEtcd: boolean },
 ): Promise<Backup> {
   let backup: Backup | undefined;
   const { saveSnapshot } = await import("../../backup/save.ts");
@@ -251,7 +254,7 @@ async function saveRunning(
   checkNewFile(path);
   const save = async (client: Client): Promise<number> => {
     const open = () => client.snapshot({ fresh: true, ...(server && { from: server }) });
-    backup = await saving(context, (options) => saveSnapshot(path, open, options));
+    backup = await saving(context, isForEtcd, (options) => saveSnapshot(path, open, options));
     for (const { code, message } of judgeCluster(await client.status().catch(() => [])).shared)
       if (ruleFor(code).topic === "standby" && code !== "StandbyIncomplete")
         tellWarning(context, `the backup may lack writes of the other site. ${message}`);
@@ -266,6 +269,7 @@ async function saveDirectory(
   path: string,
   directory: string,
   withUncommitted: boolean,
+  isForEtcd: boolean,
 ): Promise<Backup> {
   const { BunDisk } = await import("../../env/disk/bun-disk.ts");
   const { SqliteTables } = await import("../../env/tables/sqlite-tables.ts");
@@ -279,7 +283,7 @@ async function saveDirectory(
   try {
     for (const warning of node.warnings) note(`warning: ${warning}`);
     await replay(context, node);
-    const backup = await saving(context, (options) => saveStopped(path, node, options));
+    const backup = await saving(context, isForEtcd, (options) => saveStopped(path, node, options));
     if (node.uncommitted !== undefined) note(uncommittedText(node.uncommitted, withUncommitted));
     return backup;
   } finally {
@@ -298,12 +302,17 @@ async function replay(context: Context, node: StoppedNode): Promise<void> {
   }
 }
 
-async function saving(context: Context, save: (options: SaveOptions) => Promise<Backup>): Promise<Backup> {
+async function saving(
+  context: Context,
+  isForEtcd: boolean,
+  save: (options: SaveOptions) => Promise<Backup>,
+): Promise<Backup> {
   const line = new ProgressLine(context.stderr);
   try {
     return await save({
       createdAt: new Date().toISOString(),
       version: programVersion(),
+      keepsLastEvents: isForEtcd,
       progress: (progress) =>
         line.show(
           () =>

@@ -43,7 +43,7 @@ export interface ExportRequest {
   /** The wall time from which the times to live of keys count. */
   readonly nowMs: number;
   /** The events of the backup's revision, or none if they are unknown. */
-  readonly lastEvents: readonly LastEvent[];
+  readonly lastEvents: Iterable<LastEvent>;
   /** The losses that give a warning instead of an error. */
   readonly accepted: readonly Loss[];
   /** Whether the file ends with its SHA-256, as one of `etcdctl snapshot save` does. */
@@ -144,7 +144,11 @@ class Export {
   *#writeKeys(): Generator<ExaminationProgress, Omit<Exported, "warnings">> {
     const { backup } = this.#source;
     let [keys, bytes, withBoth, overdue] = [0, 0, 0, 0];
-    for (const { kind, key } of this.#request.lastEvents) if (kind !== "put") this.#deleted.set(key, 0);
+    let hasEvents = false;
+    for (const { kind, key } of this.#request.lastEvents) {
+      hasEvents = true;
+      if (kind !== "put") this.#deleted.set(key, 0);
+    }
     for (const row of this.#source.keysByRevision(this.#request.directory)) {
       // Report at most 90% progress here. The rest is for hashing the file.
       yield { done: 0.9 * bytes, total: backup.bytes };
@@ -171,7 +175,7 @@ class Export {
       keys++;
       bytes += row.key.length + row.value.length;
     }
-    const revision = this.#writeDeletions(overdue > 0);
+    const revision = this.#writeDeletions(overdue > 0, hasEvents);
     this.#bolt.endBucket("key");
     if (withBoth > 0)
       this.#warnings.push(`keys with both a lease and a TTL keep only the lease: ${withBoth}`);
@@ -182,10 +186,9 @@ class Export {
    * Writes the deletions of the file's last revision, and returns that revision. etcd serves a watch from it, which must
    * miss nothing. If the backup's revision cannot be shown whole, one more follows, so that such a watch ends as compacted.
    */
-  #writeDeletions(hasOverdue: boolean): number {
-    const { lastEvents } = this.#request;
+  #writeDeletions(hasOverdue: boolean, hasEvents: boolean): number {
     const saved = this.#source.backup.revision;
-    const revision = saved > 1 && (hasOverdue || lastEvents.length === 0) ? saved + 1 : saved;
+    const revision = saved > 1 && (hasOverdue || !hasEvents) ? saved + 1 : saved;
     const write = (key: Bytes): void =>
       this.#bolt.add(Buffer.concat([this.#nextRowKey(revision), toUtf8("t")]), encode("KeyValue", { key }));
     if (hasOverdue) {
