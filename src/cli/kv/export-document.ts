@@ -1,5 +1,5 @@
 /** Writes keys as one document for another program, or refuses before the first byte. */
-import { type Bytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, equalBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import type { Context, Output } from "../context.ts";
@@ -31,14 +31,16 @@ export async function checkDocument(
   records: AsyncIterable<Exported>,
   layout: DocumentLayout,
 ): Promise<number> {
-  const clashOf = { keys: () => undefined, variables: sameNames(), nested: keysAsPrefixes() }[layout.names];
+  const clashOf = { keys: () => undefined, variables: sameNames(records, layout), nested: keysAsPrefixes() }[
+    layout.names
+  ];
   const warnings = new Map<string, { shown: string[]; count: number }>();
   let [count, expiring] = [0, 0];
   for await (const record of records) {
     const { key, value, lease, expires } = record;
     const name = nameOf(record, layout);
     if (name === undefined) continue;
-    const problem = layout.format.problemOf(name, value) ?? clashOf(name, key);
+    const problem = layout.format.problemOf(name, value) ?? (await clashOf(name, key));
     if (problem !== undefined) throw cannotExport(key, problem);
     for (const text of layout.format.warningsOf?.(value) ?? []) {
       const warning = warnings.get(text) ?? { shown: [], count: 0 };
@@ -97,17 +99,28 @@ function nameOf(
 function variableOf(path: string): string {
   return path
     .replace(/^[/:]+/, "")
-    .replaceAll(/[\0-\x7f]/g, (mark) => (/\w/.test(mark) ? mark.toUpperCase() : "_"));
+    .replaceAll(/[^\w\x80-\uffff]/g, "_")
+    .replaceAll(/[a-z]+/g, (letters) => letters.toUpperCase());
 }
 
-type ClashFinder = (name: string, key: Bytes) => string | undefined;
+type ClashFinder = (name: string, key: Bytes) => Promise<string | undefined> | string | undefined;
 
-function sameNames(): ClashFinder {
-  const taken = new Map<string, string>();
+/** Remembers only a hash of each name. If one repeats, it searches the earlier records. */
+function sameNames(records: AsyncIterable<Exported>, layout: DocumentLayout): ClashFinder {
+  const taken = new Set<number>();
+  const search = async (name: string, key: Bytes): Promise<string | undefined> => {
+    for await (const other of records) {
+      if (equalBytes(other.key, key)) break;
+      if (nameOf(other, layout) === name)
+        return `it would be ${abridged(name, 200)}, as ${shown(other.key)} is`;
+    }
+    return undefined;
+  };
   return (name, key) => {
-    const other = taken.get(name);
-    taken.set(name, shown(key));
-    return other && `it would be ${abridged(name, 200)}, as ${other} is`;
+    const hash = Number(Bun.hash(name));
+    if (taken.has(hash)) return search(name, key);
+    taken.add(hash);
+    return undefined;
   };
 }
 
