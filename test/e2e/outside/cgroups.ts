@@ -1,7 +1,9 @@
 /** Real memory limits for servers. Needs root. */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { binary, cleanEnvironment, codeOf } from "../../support/processes/binary.ts";
 import { Cluster, type ClusterOptions } from "../../support/processes/cluster.ts";
+import { track } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 
 const ownGroups = readFileSync("/proc/self/cgroup", "utf8");
@@ -33,6 +35,7 @@ export class LimitedCluster extends Cluster {
   /** The cgroups that have the memory limits. */
   readonly #groups = this.#names.map((name) => join(parents[0]!, name));
   #peakMebibytes = 0;
+  #command: Bun.Subprocess | undefined;
 
   constructor(mebibytes: readonly number[], options: ClusterOptions = {}) {
     // A member that waits for the disk to give its code back must not lose its leadership.
@@ -64,6 +67,35 @@ export class LimitedCluster extends Cluster {
     );
   }
 
+  /** The memory of each member's processes that the kernel cannot reclaim, in MiB. */
+  get anonymousMebibytes(): number[] {
+    return this.#groups.map(
+      (group) =>
+        Number(/^(?:rss|anon) (\d+)/m.exec(readFileSync(join(group, "memory.stat"), "utf8"))![1]) / 2 ** 20,
+    );
+  }
+
+  /** Runs a command of the binary in the cgroup of the first member, and discards its stdout. */
+  async runInside(args: readonly string[]): Promise<{ code: number; stderr: string; cpuMs: number }> {
+    const env = cleanEnvironment(this.servers[0]!.environment);
+    const child = track(
+      Bun.spawn([...wrapper, binary, ...args], {
+        cwd: this.directory,
+        env,
+        stdout: "ignore",
+        stderr: "pipe",
+      }),
+    );
+    this.#command = child;
+    const [stderr] = await Promise.all([child.stderr.text(), child.exited]);
+    return { code: codeOf(child), stderr, cpuMs: Number(child.resourceUsage()!.cpuTime.total) / 1000 };
+  }
+
+  async killCommand(): Promise<void> {
+    this.#command?.kill("SIGKILL");
+    await this.#command?.exited;
+  }
+
   /** The highest resident size of any member so far, with the pages of its program. */
   measurePeak(): number {
     for (const { pid } of this.servers.filter(({ isRunning }) => isRunning)) {
@@ -81,6 +113,7 @@ export class LimitedCluster extends Cluster {
   }
 
   override async [Symbol.asyncDispose](): Promise<void> {
+    await this.killCommand();
     await super[Symbol.asyncDispose]();
     for (const group of parents.flatMap((parent) => this.#names.map((name) => join(parent, name))))
       await until("an empty cgroup", () => readFileSync(join(group, "cgroup.procs"), "utf8") === "").then(
