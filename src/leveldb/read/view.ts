@@ -76,7 +76,10 @@ export class View {
     return cursors;
   }
 
-  /** Returns cursors for the layers that may contain `key`, newest first. They reach all its versions, and read a huge value only to show it. */
+  /**
+   * Returns cursors for the layers that may contain `key`, newest first. They reach all its versions, and read a huge value
+   * only to show it.
+   */
   cursorsOf(key: Bytes, sequence: number): Cursor[] {
     const hash = hashKey(key);
     const runs = this.runs.filter((run) => run.tableOf(key, hash) !== undefined);

@@ -16,8 +16,8 @@ const smallValueBytesMax = 512;
 /** A file gets no heads if they would take more than this many times the bytes of the large values that they spare. */
 const headsPerLargeByteMax = 4;
 /**
- * Heads are collected in memory. A file ends when they reach `headsBytesFull`. But all versions of a key are in one file, so a
- * section gets no heads if they reach `headsBytesMax`.
+ * Heads are collected in memory. A file ends when they reach `headsBytesFull`. But all versions of a key are in one file,
+ * so a section gets no heads if they reach `headsBytesMax`.
  */
 const headsBytesFull = 6 * 1024 * 1024;
 const headsBytesMax = 8 * 1024 * 1024;

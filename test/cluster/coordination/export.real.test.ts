@@ -23,6 +23,7 @@ test(
     expect(await run(line)).toEqual({ status: 0, out: "DB_MAX_CONN='5'\n", err: "" });
     expect((await run(line.replace("app/", "app"))).out).toBe("DB_MAX_CONN='5'\n");
     await client.put("app/db.max_conn", "6");
+    expect(await run(line)).toEqual(refusal(2, "it would be DB_MAX_CONN, as app/db.max_conn is"));
     expect(await run(line)).toEqual(refusal(2, "app/db/max-conn.*DB_MAX_CONN.*app/db.max_conn"));
     for (const flags of [
       "--env-names",

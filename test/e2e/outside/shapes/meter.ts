@@ -45,11 +45,18 @@ async function probeLoop(
   blocked: (ms: number) => void,
 ): Promise<void> {
   let [answers, isClosed] = [0, false];
-  const data = (_: unknown, bytes: Buffer) => void (answers += Number(bytes.includes("HTTP/1.1")));
   const socket = await Bun.connect({
     hostname: "127.0.0.1",
     port: Number(address.split(":")[1]),
-    socket: { data, close: () => void (isClosed = true), error: () => {} },
+    socket: {
+      data(_, bytes) {
+        if (bytes.includes("HTTP/1.1")) answers++;
+      },
+      close() {
+        isClosed = true;
+      },
+      error() {},
+    },
   }).catch(() => undefined);
   for (let asked = 0; socket !== undefined && !isClosed && !isOver(); await Bun.sleep(sampleEveryMs)) {
     socket.write(`GET /version HTTP/1.1\r\nHost: ${address}\r\n\r\n`);
