@@ -1,5 +1,5 @@
 import { Scope } from "../env/tasks/scope.ts";
-import type { IdempotencyStamp } from "../wire/command-head.ts";
+import type { IdempotencyStamp, SessionStamp } from "../wire/command-head.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
 import type { CounterBounds } from "./arguments/given-numbers.ts";
@@ -15,10 +15,19 @@ import type { DelayWarning } from "./watch/delay-warning.ts";
  */
 export const idempotencyOption: unique symbol = Symbol("idempotency");
 
+/**
+ * The option with which the HTTP port gives its own client's session to a call that is a single write.
+ *
+ * @internal
+ */
+export const sessionOption: unique symbol = Symbol("session");
+
 /** Options of a single call. */
 export interface CallOptions {
   /** @internal */
   readonly [idempotencyOption]?: IdempotencyStamp | undefined;
+  /** @internal */
+  readonly [sessionOption]?: SessionStamp | undefined;
   /** The time limit of the call, in ms. Default: the `timeoutMs` of the client. */
   readonly timeoutMs?: number;
   /**

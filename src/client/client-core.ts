@@ -13,7 +13,7 @@ import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./arguments/given-options.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
-import { abortable, type CallOptions, idempotencyOption, timeoutOf } from "./call-options.ts";
+import { abortable, type CallOptions, idempotencyOption, sessionOption, timeoutOf } from "./call-options.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
@@ -31,6 +31,7 @@ import { ConnectionLogin } from "./users/connection-login.ts";
 import { Credentials } from "./users/credentials.ts";
 import { DelayWarning } from "./watch/delay-warning.ts";
 import type { Change, SendChange } from "./writes/change.ts";
+import { StampedWrite } from "./writes/stamped-write.ts";
 import { WriteQueue } from "./writes/write-queue.ts";
 
 export class ClientCore {
@@ -125,6 +126,12 @@ export class ClientCore {
     return abortable(options.signal, name, (resolve) => {
       const timeoutMs = timeoutOf(options, this.timeoutMs);
       const settle = resolve as (result: unknown) => void;
+      const stamp = options[sessionOption];
+      if (stamp !== undefined) {
+        const asked = { name, change: changeOf(), timeoutMs, read, resolve: settle };
+        const stamped = new StampedWrite(this.scope, this.search, asked, stamp);
+        return () => stamped.end("Aborted", "the call was aborted");
+      }
       const idempotency = options[idempotencyOption];
       const write = this.#writes.write({
         name,

@@ -480,7 +480,7 @@ export class WriteQueue {
   }
 }
 
-function newWrite({ name, change, read, resolve }: WriteRequest, deadlineMs: number): QueuedWrite {
+export function newWrite({ name, change, read, resolve }: WriteRequest, deadlineMs: number): QueuedWrite {
   return {
     name,
     change,
@@ -510,12 +510,12 @@ function startAnew(write: QueuedWrite): void {
  * Whether the servers may have applied the write, or may still do so. Always false if the session's start time, `bornMs`, is
  * 0. That value means that the client did not know the cluster's time, and the servers refuse all writes of such a session.
  */
-function mayBeApplied({ openAttempts, session }: QueuedWrite): boolean {
+export function mayBeApplied({ openAttempts, session }: QueuedWrite): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;
 }
 
 /** Resolves or rejects the promise of a write, according to the status in the server's answer. */
-function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }): void {
+export function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }): void {
   const { name, change } = write;
   if (reply.status === "OK") settle(write, reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") settle(write, false);
@@ -546,7 +546,7 @@ function answerWithoutResult(write: QueuedWrite, revision: number, branches: Byt
 }
 
 /** Rejects a write. The error says whether the write was certainly not applied, or its outcome is unknown. */
-function giveUp(write: QueuedWrite, code: string, why: string): void {
+export function giveUp(write: QueuedWrite, code: string, why: string): void {
   if (write.isAbandoned) return;
   const { name } = write;
   if (mayBeApplied(write))
@@ -555,7 +555,7 @@ function giveUp(write: QueuedWrite, code: string, why: string): void {
 }
 
 /** A write keeps no function to reject it, because hundreds of thousands of writes may wait. */
-function fail(write: QueuedWrite, error: KVError): void {
+export function fail(write: QueuedWrite, error: KVError): void {
   settle(write, failedCall(withKey(error, soleKeyOf(write.change))));
 }
 

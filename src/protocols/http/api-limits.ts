@@ -1,5 +1,8 @@
 /** The maximum size of a JSON body, in bytes. Parsing a body blocks the event loop, so a large one would delay Raft. */
 export const jsonBytesMax = 256 * 1024;
+/** A transaction may have more, because it is parsed in steps. The longest step grows with the number of JSON values. */
+export const transactionBytesMax = 4 * 1024 * 1024;
+export const transactionValuesMax = 100_000;
 /** The maximum body size for routes that need no login, in bytes. It fits a login with the longest name and password. */
 export const publicBodyBytesMax = 16 * 1024;
 /** Large JSON responses are encoded in pieces of about this many characters. One piece takes up to 2 ms. */

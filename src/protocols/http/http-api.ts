@@ -1,17 +1,19 @@
 import type { KVClient } from "../../client/kv-client.ts";
+import { restartAdvice } from "../../client/kv-error.ts";
 import type { CallSpan, HttpHost } from "../../service/port-host.ts";
 import type { Status } from "../../wire/result-status.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { HttpError } from "../http1/http-error.ts";
 import type { IterationBudget } from "../http1/iteration-budget.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
-import type { HttpResponse } from "../http1/response.ts";
-import { idempotencyKeyOf, writeOptionsOf } from "./api/idempotency.ts";
+import type { HeaderFields, HttpResponse } from "../http1/response.ts";
+import { repeatableBy, writeOptionsOf } from "./api/idempotency.ts";
 import { checkUnusedBody, type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
+import type { Route } from "./api/route.ts";
 import { findRoute } from "./api/routes.ts";
 import { busy, httpErrorOf, refusedStatusOf } from "./api-errors.ts";
-import { connectionUses, jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
+import { connectionUses, jsonBytesMax, publicBodyBytesMax, transactionBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
 import { lockKeysOf, meteredOf, withCountedBody } from "./http-meter.ts";
@@ -44,6 +46,7 @@ export class HttpApi {
   answer(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
     return this.#route(head, exchange, this.#spanOf(head, exchange)).catch((thrown: unknown) => {
       const error = httpErrorOf(thrown);
+      if (error.status !== 401 && error.status !== 403) Object.assign(error.headers, this.#clusterHeaders);
       // If the request comes from the web console, a 401 response names the scheme Bearer. With Basic, the browser would
       // open its own login dialog.
       const scheme = this.#isForBrowsers && !head.headers.has("kvraft-console") ? "Basic" : "Bearer";
@@ -51,6 +54,12 @@ export class HttpApi {
         error.headers["WWW-Authenticate"] = `${scheme} realm="kvraft", charset="UTF-8"`;
       return error.response;
     });
+  }
+
+  /** What a client needs for a session. The native protocol tells both to everybody. */
+  get #clusterHeaders(): HeaderFields | undefined {
+    const { member } = this.#host.services;
+    return member && { "Kvraft-Cluster": member.clusterId, "Kvraft-Time": `${member.status.leaseMs}` };
   }
 
   /** Begins a span, which ends when the response is sent or the client is gone. */
@@ -81,9 +90,9 @@ export class HttpApi {
     const given = turns.mayRun(urlBytes) ? parse() : await turns.run(parse, urlBytes);
     this.#checkKey(given);
     checkNoCondition(route, head.headers);
-    const idempotencyKey = idempotencyKeyOf(route, head.headers);
-    const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
-    const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
+    const repeatable = repeatableBy(route, head.headers, given);
+    const body = await exchange.readBody(this.#bodyBytesMaxOf(route));
+    this.#checkCluster(given);
     if (route.body === undefined && body.length > 0) checkUnusedBody(body, given, route.query ?? []);
     const counts = route.counts ?? "requests";
     const problem = exchange.use(connectionUses[counts]);
@@ -107,14 +116,15 @@ export class HttpApi {
         turns,
         guard,
         login,
-        writeOptions: idempotencyKey === undefined ? noOptions : writeOptionsOf(idempotencyKey, head, body),
+        writeOptions: repeatable === undefined ? noOptions : writeOptionsOf(repeatable, head, body),
         get client() {
           client ??= clients.of({ login, readsStale: given.stale === true }, exchange);
           return client;
         },
       });
       const response = route.kind === undefined ? answer : withCountedBody(answer, metered, host.services);
-      return age === undefined ? response : { ...response, headers: { ...response.headers, ...age } };
+      const headers = { ...response.headers, ...age, ...this.#clusterHeaders };
+      return { status: response.status, headers, body: response.body };
     } catch (error) {
       // That a key is missing may be out of date, too.
       if (error instanceof HttpError) Object.assign(error.headers, age);
@@ -130,6 +140,26 @@ export class HttpApi {
       if (route.counts === undefined) release();
       else exchange.defer(release);
     }
+  }
+
+  #bodyBytesMaxOf({ isPublic, body }: Route): number {
+    if (isPublic) return publicBodyBytesMax;
+    if (body === "application/octet-stream") return this.#host.limits.valueBytes;
+    return body === "Transaction" ? transactionBytesMax : jsonBytesMax;
+  }
+
+  #checkCluster({ cluster }: GivenParameters): void {
+    const own = cluster && this.#host.services.member?.clusterId;
+    if (own === cluster) return;
+    if (own === undefined)
+      throw new HttpError(
+        503,
+        "ErrWrongLeader",
+        "This server belongs to no cluster now; use another member",
+        "not-done",
+      );
+    const text = `This is cluster ${own}, not ${cluster}; check the addresses, or ${restartAdvice}`;
+    throw new HttpError(421, "WrongCluster", text);
   }
 
   #checkKey({ key }: GivenParameters): void {

@@ -43,13 +43,13 @@ const depthMax = 64;
 const aName = "the name of a field in double quotes";
 
 /** Throws the error of `source` at the first problem. */
-export function readDocument(content: Bytes, source: DocumentSource): JsonDocument {
+export function readDocument(content: Bytes, source: DocumentSource, outline?: Outline): JsonDocument {
   if (!isUtf8(content))
     throw source.error(
       lineOfWrongBytes(content),
       "found bytes that are not UTF-8 text; write them in a field such as valueBase64 or valueHex",
     );
-  const { bytes, longStrings } = outlineOf(content);
+  const { bytes, longStrings } = outline ?? outlineOf(content);
   const text = fromUtf8(bytes);
   makeRoomForShapes(bytes);
   const builder = new ValueBuilder(text, longStrings, source);

@@ -16,6 +16,7 @@ import { transactionDepthMax } from "../../wire/state-limits.ts";
 import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
 import { decodeField, formOf, formsOf } from "./byte-fields.ts";
 import { isJsonObject, type JsonDocument, JsonNumber, type Path, readDocument } from "./document.ts";
+import { outlineOf } from "./outline.ts";
 import { check, FieldError } from "./schema.ts";
 import {
   innerTransaction,
@@ -32,8 +33,20 @@ type Fields = Readonly<Record<string, unknown>>;
 /** Throws a KvraftError with the line of the first problem, or a KVError if no server would take so much. */
 export function parseTransaction(content: Bytes, path?: string): Transaction {
   measureJson(content, "The transaction");
+  for (const steps = transactionSteps(content, path); ;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+/** Like `parseTransaction`, for content that has been measured. It yields between its steps, so that other work can run. */
+export function* transactionSteps(content: Bytes, path?: string): Generator<void, Transaction> {
   const source = new TransactionSource(path);
-  return new TransactionReader(readDocument(content, source), source).read();
+  const outline = outlineOf(content);
+  yield;
+  const document = readDocument(content, source, outline);
+  yield;
+  return yield* new TransactionReader(document, source).read();
 }
 
 const forms = new Map(
@@ -51,12 +64,13 @@ class TransactionReader {
     this.#source = source;
   }
 
-  read(): Transaction {
+  *read(): Generator<void, Transaction> {
     const { value } = this.#document;
     try {
       return this.#transaction(objectOf(value), 1);
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
+      yield;
       const field: Path = error instanceof FieldError ? [error.field] : [];
       throw this.#source.error(this.#document.lineOf([...this.#path, ...field]), error.message);
     }

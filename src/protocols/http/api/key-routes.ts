@@ -5,22 +5,24 @@ import { deleteOf, putOf, transactionOf } from "../../../client/writes/compound-
 import { NewTransaction } from "../../../client/writes/transaction-builder.ts";
 import { isUtf8 } from "../../../env/is-utf8.ts";
 import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
-import { KvraftError } from "../../../lib/error.ts";
 import { rangeOfPrefix } from "../../../wire/key-range.ts";
 import type { Relation, TxnComparison } from "../../../wire/transaction/comparison.ts";
-import type { Transaction, TxnOperation } from "../../../wire/transaction/transaction.ts";
+import { isReadOnly, type Transaction, type TxnOperation } from "../../../wire/transaction/transaction.ts";
 import type { TransactionResult } from "../../../wire/transaction/transaction-result.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
-import { parseTransaction } from "../../json/transaction.ts";
 import { resultJson } from "../../json/transaction-result.ts";
-import { hasIdempotencyKey, notHonoured } from "./idempotency.ts";
+import { hasIdempotencyKey, isRepeatable, notHonoured } from "./idempotency.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import { type Tags, tagsOf } from "./preconditions.ts";
 import type { ApiCall, Route } from "./route.ts";
+import { transactionIn } from "./transaction-body.ts";
+
+/** A put waits at most this many ms for this member to have the newest permissions. */
+const permissionsMsMax = 500;
 
 const ofKey = { path: "/v1/kv/{key}", headers: ["If-Match", "If-None-Match"] } as const;
-const ofWrite = { ...ofKey, headers: [...ofKey.headers, "Idempotency-Key"] } as const;
+const ofWrite = { ...ofKey, isOneCommand: true } as const;
 
 export const keyRoutes: readonly Route[] = [
   {
@@ -61,7 +63,7 @@ export const keyRoutes: readonly Route[] = [
     kind: "delete",
     summary: "Delete the keys with a prefix. More than 10,000 keys take several transactions",
     query: ["prefix", "all", "encoding"],
-    headers: ["Idempotency-Key"],
+    isOneCommand: true,
     responses: { 200: "Deleted" },
     answer: deletePrefix,
   },
@@ -71,7 +73,7 @@ export const keyRoutes: readonly Route[] = [
     name: "transaction",
     kind: "transaction",
     summary: "Run a transaction. A false condition is no error: the field branch says which branch ran",
-    headers: ["Idempotency-Key"],
+    isOneCommand: true,
     body: "Transaction",
     responses: { 200: "TransactionResult" },
     answer: transaction,
@@ -122,15 +124,30 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   // A put that creates the key must get HTTP status 201. The put could return the key's previous record instead of this
   // test. But the servers store each result in order to answer retries, and a record may be too large to store.
   const exists = testOf(modified(key, "not-equal", 0));
-  const done = await tryConditions(call, [exists, write], []).catch((error: unknown) => {
-    const isRefused =
-      error instanceof KVError && error.code === "ErrPermission" && error.outcome === "refused";
-    if (!isRefused || isConditional(call)) throw error;
-    // The test needs read permission. The result keeps its form, because a repeat may come with other permissions.
-    return run(call, transactionOf([], [testOf(), write]), "put");
-  });
+  // The test needs read permission. The result keeps its form, because a repeat may come with other permissions.
+  const withoutTest = () => run(call, transactionOf([], [testOf(), write]), "put");
+  const isTested = mayRead(call) || isConditional(call) || (await mayReadNow(call));
+  const done = await (isTested ? tryConditions(call, [exists, write], []) : withoutTest()).catch(
+    (error: unknown) => {
+      const isRefused =
+        error instanceof KVError && error.code === "ErrPermission" && error.outcome === "refused";
+      if (!isRefused || !isTested || isConditional(call)) throw error;
+      // The user has lost the permission, and this member does not know that yet.
+      return withoutTest();
+    },
+  );
   if (!done.isTrue) throw conditionFalse(done.revision);
   return written(done.revision, done.results[0]!.transaction!.isTrue ? 200 : 201);
+}
+
+/** Judges by this member's copy of the users. The leader decides. */
+function mayRead({ host, login, given }: ApiCall): boolean {
+  return host.services.member?.authorizer.rightsOf(login).mayUse("read", given.key!) !== false;
+}
+
+/** The user may have got the permission just now, and would then miss the status 201. */
+async function mayReadNow(call: ApiCall): Promise<boolean> {
+  return (await call.host.services.catchUp(permissionsMsMax)) && mayRead(call);
 }
 
 function written(revision: number, status: number): HttpResponse {
@@ -155,28 +172,27 @@ async function deletePrefix(call: ApiCall): Promise<HttpResponse> {
   // An empty prefix is mostly an unset variable of a script.
   if (prefix.length === 0 && all !== true)
     throw badRequest("prefix is empty or missing; give one, or add all=1 to delete all keys");
-  if (!hasIdempotencyKey(call)) {
+  if (!isRepeatable(call)) {
     const revisions: number[] = [];
     const onRevision = (revision: number) => revisions.push(revision);
     return jsonResponse({ deleted: await call.client.deleteRange({ prefix }, { onRevision }), revisions });
   }
   const deletion = { type: "delete-range", range: rangeOfPrefix(prefix), returnsPrevious: false } as const;
   const { results, revision } = await run(call, transactionOf([], [deletion])).catch((error: unknown) => {
-    throw hasCode(error, "ErrTooMuch") ? notHonoured("a deletion that needs several transactions") : error;
+    // A client with a session needs the code in order to divide the range, and the outcome for its next number.
+    const isRefused = hasCode(error, "ErrTooMuch") && hasIdempotencyKey(call);
+    throw isRefused ? notHonoured(call, "a deletion that needs several transactions") : error;
   });
   const deleted = results[0]!.count;
   return jsonResponse({ deleted, revisions: deleted === 0 ? [] : [revision] });
 }
 
 async function transaction(call: ApiCall): Promise<HttpResponse> {
-  const { body, turns } = call;
-  const asked = await turns
-    .run(() => parseTransaction(body))
-    .catch((error: unknown) => {
-      throw error instanceof KvraftError ? new HttpError(400, "BadRequest", error.message) : error;
-    });
+  const asked = await transactionIn(call);
   call.host.services.counter?.touchAll(call.metered, asked);
-  const done = await run(call, asked);
+  const done = await (hasIdempotencyKey(call) && isReadOnly(asked)
+    ? NewTransaction.run(call.client.transaction(), asked)
+    : run(call, asked));
   return largeJsonResponse(call, () => resultJson(asked, done), { "Kvraft-Revision": `${done.revision}` });
 }
 
@@ -198,8 +214,8 @@ async function tryConditions(
   ifFalse: readonly TxnOperation[],
 ): Promise<TransactionResult & { readonly revision: number }> {
   const tries = conditionsOf(call.given.key!, call.headers);
-  if (tries.length > 1 && hasIdempotencyKey(call))
-    throw notHonoured("a write with several ETags in If-Match", "send one ETag");
+  if (tries.length > 1 && isRepeatable(call))
+    throw notHonoured(call, "a write with several ETags in If-Match", "send one ETag");
   for (let at = 0; ; at++) {
     const asked = { continuesAfterFailure: false, comparisons: tries[at]!, ifTrue, ifFalse };
     const done = await run(call, asked);

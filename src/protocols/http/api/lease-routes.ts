@@ -32,7 +32,7 @@ export const leaseRoutes: readonly Route[] = [
     summary: "Make a lease",
     query: ["ttl"],
     required: { ttl: leaseTtl },
-    headers: ["Idempotency-Key"],
+    isOneCommand: true,
     responses: { 201: "Lease" },
     answer: async (call) => {
       const { client, host, metered, writeOptions } = call;
@@ -67,7 +67,7 @@ export const leaseRoutes: readonly Route[] = [
     name: "revokeLease",
     isCoordination: true,
     summary: "End a lease, and delete its keys",
-    headers: ["Idempotency-Key"],
+    isOneCommand: true,
     responses: { 200: "Done" },
     answer: async ({ client, given, writeOptions }) =>
       jsonResponse({ ok: (await client.leases.revoke(given.id!, writeOptions)) || noLease() }),
@@ -78,6 +78,7 @@ export const leaseRoutes: readonly Route[] = [
     name: "renewLease",
     isCoordination: true,
     summary: "Start the TTL of a lease again",
+    runsEachTime: true,
     responses: { 200: "Lease" },
     answer: async ({ client, given: { id } }) =>
       jsonResponse({ id, ttlMs: (await client.leases.renew(id!)) ?? noLease() }),

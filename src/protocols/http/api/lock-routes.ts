@@ -32,6 +32,7 @@ export const lockRoutes: readonly Route[] = [
     query: ["lease", "wait", "holder", "encoding"],
     responses: { 200: "HeldLock" },
     counts: "requests for locks",
+    runsEachTime: true,
     answer: lock,
   },
   {
@@ -40,7 +41,7 @@ export const lockRoutes: readonly Route[] = [
     name: "unlock",
     summary: "Release a lock, or stop waiting for it. The lease stays",
     query: ["lease", "encoding"],
-    headers: ["Idempotency-Key"],
+    isOneCommand: true,
     responses: { 200: "Revision" },
     answer: unlock,
   },

@@ -1,6 +1,6 @@
 import { reasonPhrases } from "../../http1/response.ts";
 import { named } from "../../json/schema.ts";
-import { idempotencyKeyLengthMax } from "./idempotency.ts";
+import { idempotencyKeyLengthMax, sessionPattern } from "./idempotency.ts";
 import { type ParameterName, parameters } from "./parameters.ts";
 import type { Route } from "./route.ts";
 import { schemas } from "./schemas.ts";
@@ -24,10 +24,21 @@ const requestHeaders = {
       pattern: `^[!#-+\\--~]{1,${idempotencyKeyLengthMax}}$|^"[ !#-\\[\\]-~]{1,${idempotencyKeyLengthMax}}"$`,
     },
   },
+  "Kvraft-Session": {
+    description:
+      "NAME, NUMBER, BORN: the write's place in a session of the client. A repeat gets the first outcome, and changes " +
+      "nothing. It needs the parameter cluster, and excludes Idempotency-Key.",
+    schema: { type: "string", pattern: sessionPattern },
+  },
   "Last-Event-ID": {
     description: "Continues after the event with this id. It overrides the parameter from.",
     schema: { type: "string", pattern: "^[0-9]{1,15}(\\.[1-9][0-9]{0,8})?$" },
   },
+};
+
+const answerHeaders = {
+  "Kvraft-Cluster": "The id of the cluster.",
+  "Kvraft-Time": "The time on the cluster's lease clock, in milliseconds.",
 };
 
 const recordHeaders = {
@@ -52,7 +63,7 @@ const failures = {
   412: "The condition is false. Nothing was changed.",
   413: "A key, a value, the body or the result is too large.",
   414: "The URL is too long.",
-  421: "This cluster is a standby or fenced. The message names the one to use. Nothing was changed.",
+  421: "This cluster is a standby, fenced, or not the one that the request names. Nothing was changed.",
   422: "The Idempotency-Key was used for another request. Nothing was changed.",
   429: "The user has too many recent idempotency keys. Nothing was changed.",
   431: "The path and the headers are too large.",
@@ -97,6 +108,7 @@ function operationOf({
   body,
   responses,
   isPublic,
+  isOneCommand,
 }: Route): object {
   const inPath = [...path.matchAll(/\{(\w+)\}/g)].map((match) => match[1] as ParameterName);
   return {
@@ -109,16 +121,20 @@ function operationOf({
         ...parameterOf(each, "query"),
         ...(required?.[each] && { required: true, ...required[each] }),
       })),
-      ...headers.map((each) => ({ name: each, in: "header", ...requestHeaders[each] })),
+      parameterOf("cluster", "query"),
+      ...[...headers, ...(isOneCommand ? (["Idempotency-Key", "Kvraft-Session"] as const) : [])].map(
+        (each) => ({ name: each, in: "header", ...requestHeaders[each] }),
+      ),
     ],
     requestBody: body && { required: body in schemas, content: contentOf(body) },
     responses: {
       ...mapValues(failures, (_, status) => ({ $ref: `#/components/responses/${status}` })),
       ...mapValues(responses, (content, status) => ({
         description: reasonPhrases[Number(status)],
-        ...(name === "get" && {
-          headers: mapValues(recordHeaders, (description) => ({ description, schema: { type: "string" } })),
-        }),
+        headers: mapValues({ ...answerHeaders, ...(name === "get" && recordHeaders) }, (description) => ({
+          description,
+          schema: { type: "string" },
+        })),
         ...(content !== "" && { content: contentOf(content) }),
       })),
     },

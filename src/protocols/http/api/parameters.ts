@@ -107,6 +107,13 @@ export const parameters = {
   holder: name("Tells others who holds the lock. It becomes the value of the lock's key.", "worker-1"),
   user: name("The name of the user.", "alice"),
   role: name("The name of the role.", "readers"),
+  cluster: {
+    description:
+      "The id of the cluster for which the request is meant. A member of another cluster answers 421.",
+    schema: { type: "string", pattern: "^[0-9a-f]{16}$" },
+    wanted: "the 16 hexadecimal digits of a cluster's id",
+    parse: (text) => (/^[\da-f]{16}$/i.test(text) ? text.toLowerCase() : undefined),
+  },
   encoding: {
     description: "With hex, all keys in the path and in the query are hexadecimal digits.",
     schema: { type: "string", enum: ["hex"] },
@@ -151,7 +158,7 @@ export type GivenParameters = {
 
 /**
  * Checks the parameters of a request. Throws an HttpError. An unknown parameter is an error, because a mistyped `ttl` or
- * `prefix` would change what the request does.
+ * `prefix` would change what the request does. Each route knows `cluster`.
  */
 export function parseParameters(
   ofPath: Readonly<Record<string, string>>,
@@ -163,7 +170,7 @@ export function parseParameters(
   // `matchAll` copies its pattern, which is too costly for the many requests without a query.
   for (const [pair] of query === "" ? [] : query.matchAll(/[^&]+/g)) {
     const [word = ""] = pair.split("=", 1);
-    const key = known.find((each) => each === word);
+    const key = word === "cluster" ? word : known.find((each) => each === word);
     if (key === undefined) throw badRequest(`unknown parameter ${quoted(word)}; ${hintFor(word, known)}`);
     if (texts.has(key)) throw badRequest(`the parameter ${key} is there twice`);
     texts.set(key, withoutEscapes(pair.slice(word.length + 1).replaceAll("+", " ")));
@@ -188,7 +195,7 @@ export function checkUnusedBody(body: Bytes, given: GivenParameters, known: read
 }
 
 function hintFor(word: string, known: readonly string[]): string {
-  const near = suggest(word.slice(0, 32), known);
+  const near = suggest(word.slice(0, 32), [...known, "cluster"]);
   if (near !== undefined) return `did you mean ${near}?`;
   return known.length === 0 ? "this request has no parameters" : `wanted one of ${known.join(", ")}`;
 }

@@ -22,7 +22,7 @@ export interface ApiCall {
   readonly turns: IterationBudget;
   readonly metered: MeteredRequest;
   readonly login: Login | undefined;
-  /** The options for the write of a route that takes the header Idempotency-Key. */
+  /** The options for the write of a route that is one command. */
   readonly writeOptions: CallOptions;
   /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
   readonly client: KVClient;
@@ -41,7 +41,11 @@ export interface Route {
   readonly required?: {
     readonly [Name in ParameterName]?: { readonly description: string; readonly schema: object };
   };
-  readonly headers?: readonly ("If-Match" | "If-None-Match" | "Last-Event-ID" | "Idempotency-Key")[];
+  readonly headers?: readonly ("If-Match" | "If-None-Match" | "Last-Event-ID")[];
+  /** Whether the request is one command of the log, and so takes Idempotency-Key or Kvraft-Session. */
+  readonly isOneCommand?: boolean;
+  /** Whether a repeat does no harm, so that the route accepts Idempotency-Key and runs again. Reads and dry runs do too. */
+  readonly runsEachTime?: true;
   readonly body?: SchemaName | "application/octet-stream";
   /** Maps each non-error HTTP status to the schema name or media type of its body, or to "" if it has no body. */
   readonly responses: Readonly<Record<number, SchemaName | `${string}/${string}` | "">>;

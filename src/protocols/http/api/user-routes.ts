@@ -180,7 +180,7 @@ function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall)
   };
   // The fingerprint of a request is a fast hash, which would weaken the slow hash of a password.
   const hasPassword = route.body === "NewUser" || route.body === "Password" || route.body === "OwnPassword";
-  return { ...route, headers: hasPassword ? [] : ["Idempotency-Key"], responses: { 200: "Done" }, answer };
+  return { ...route, isOneCommand: !hasPassword, responses: { 200: "Done" }, answer };
 }
 
 async function bodyOf<Schema extends TObject>(

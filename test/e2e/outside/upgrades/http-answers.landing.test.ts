@@ -18,8 +18,8 @@ afterAll(cleanUp);
 
 const password = "a long password";
 const hourMs = 3_600_000;
-/** A server may choose between chunks and a length. */
-const freeHeaders = ["content-length", "transfer-encoding"];
+/** A server may choose between chunks and a length. The other two are new, and differ between clusters. */
+const freeHeaders = ["content-length", "transfer-encoding", "kvraft-cluster", "kvraft-time"];
 
 interface Target {
   readonly name: string;

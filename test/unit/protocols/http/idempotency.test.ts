@@ -34,7 +34,7 @@ test("each member repeats the first answer of each kind of write, whatever has c
     ["DELETE /v1/kv/late", "", {}, 404],
     ["DELETE /v1/kv?prefix=p/", "", {}, 200],
     ["POST /v1/txn", increment, {}, 200],
-    ["POST /v1/txn", '{"then":[{"type":"get","key":"n"}]}', {}, 200],
+    ["POST /v1/txn", '{"then":[{"type":"get","key":"n"}],"else":[{"type":"delete","key":"n"}]}', {}, 200],
     ["POST /v1/txn", increment.replace('"n"', '"text"'), {}, 409],
     ["POST /v1/leases?ttl=1h", "", {}, 201],
     [`DELETE /v1/locks/l?lease=${id}`, "", {}, 200],
@@ -94,13 +94,26 @@ test("a key that comes with another request gets 422, and keeps its first outcom
 
 test("a malformed key, and a request that is not one entry of the log, get 400 and change nothing", async () => {
   const world = await HttpWorld.start(1);
-  for (const key of ["", '""', "a, b", '"a", "b"', '"a', "a b", "\xe4", '"\\n"', "x".repeat(256)])
+  for (const key of [
+    "",
+    '""',
+    "a, b",
+    '"a", "b"',
+    '"a',
+    "a b",
+    "\xe4",
+    '"a";',
+    '"a";b=1, "c"',
+    '"\\n"',
+    "x".repeat(256),
+  ])
     expect(await answerOf(world, "PUT /v1/kv/a", keyed(key))).toMatch(/^400 .*must be one key/);
   const refusing = routes.filter(
-    ({ method, isPublic, headers }) => method !== "GET" && !isPublic && !headers?.includes("Idempotency-Key"),
+    ({ method, isPublic, isOneCommand, runsEachTime }) =>
+      method !== "GET" && !isPublic && !isOneCommand && !runsEachTime,
   );
-  expect(refusing.map(({ name }) => name)).toEqual(
-    expect.arrayContaining(["undo", "rollback", "lock", "renewLease", "addUser"]),
+  expect(refusing.map(({ name }) => name).join(" ")).toBe(
+    "undo rollback addUser setPassword changeOwnPassword",
   );
   for (const { method, path } of refusing)
     expect(
@@ -115,6 +128,29 @@ test("a malformed key, and a request that is not one entry of the log, get 400 a
   await world.wait(Promise.all(Array.from({ length: 10_001 }, (_, at) => client.put(`p/${at}`, ""))), 60_000);
   expect(await answerOf(world, "DELETE /v1/kv?prefix=p/", keyed("k"))).toMatch(/^400 .*several transactions/);
   expect((await world.ask("GET /v1/kv?prefix=p/&count=1")).json.count).toBe(10_001);
+});
+
+test("a read, a renewal, a request for a lock and a dry run accept a key, and run each time", async () => {
+  const world = await HttpWorld.start(1);
+  const { id } = (await world.ask("POST /v1/leases?ttl=1h")).json;
+  const read = keyed("k", '{"then":[{"type":"get","key":"a"}]}');
+  const lines = [`/v1/leases/${id}/renew`, `/v1/locks/l?lease=${id}`, "/v1/rollback?prefix=a&to=1&dryRun=1"];
+  for (const value of ["1", "2"]) {
+    const { revision } = (await world.ask("PUT /v1/kv/a", { body: value })).json;
+    expect((await world.ask("POST /v1/txn", read)).json.results[0].value).toBe(value);
+    for (const line of [...lines, `/v1/undo?revision=${revision}&dryRun=1`])
+      expect(await answerOf(world, `POST ${line}`, keyed("k"))).toStartWith("200 ");
+    expect(await world.statusOf(`DELETE /v1/locks/l?lease=${id}`)).toBe(200);
+  }
+  await world.ask(`DELETE /v1/leases/${id}`);
+  expect(await world.statusOf(`POST ${lines[0]}`, keyed("k"))).toBe(404);
+});
+
+test("parameters are no part of a key", async () => {
+  const world = await HttpWorld.start(1);
+  for (const key of ['"k";a=1', '"k"; b="x;y,\\"";c', "k"])
+    await world.ask("POST /v1/txn", keyed(key, increment));
+  expect((await world.ask("GET /v1/kv/n")).body).toBe("1");
 });
 
 test("a repeat whose result is above 1 KiB learns the branch and the revision", async () => {
