@@ -23,7 +23,7 @@ export function* restoreInPlace(
   supported: number,
 ): Generator<undefined, void> {
   const meta = readMeta(store, supported);
-  const rows = store.newIterator({ showsDeletions: true });
+  const rows = store.newIterator({ showsDeletions: true, isLazy: true });
   try {
     for (rows.seekToFirst(); rows.valid(); yield) {
       const key = rows.key();

@@ -241,7 +241,7 @@ export class StoppedNode {
 
   /** Returns all replicated rows in the order of their keys. Call `replay` first. */
   *rows(): Generator<StateRow> {
-    const iterator = this.#store.newIterator();
+    const iterator = this.#store.newIterator({ isLazy: true });
     try {
       for (
         iterator.seekToFirst();

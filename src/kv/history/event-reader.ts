@@ -29,10 +29,15 @@ export interface EventRow {
 
 /**
  * Returns an iterator over the stored events. The iterator stops at tombstones instead of skipping them. In the store,
- * millions of deleted client keys may follow the last event, and skipping them all could take seconds.
+ * millions of deleted client keys may follow the last event, and skipping them all could take seconds. It is lazy, because
+ * the key that follows the events in each run may have a huge value.
  */
 export function newEventIterator(store: Pick<StateStore, "newIterator">): StoreIterator {
-  return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
+  return store.newIterator({
+    showsDeletions: true,
+    isLazy: true,
+    range: { start: eventsStart, end: eventsEnd },
+  });
 }
 
 /** Returns the newest row (batch of events) in the store, or undefined if there is none. */

@@ -45,7 +45,7 @@ export function writeLeasePage(
   let count = 0;
   let next: Bytes | undefined;
   output.varint(revision);
-  const iterator = store.newIterator({ showsDeletions: true });
+  const iterator = store.newIterator({ showsDeletions: true, isLazy: true });
   try {
     iterator.seek(concatBytes([Uint8Array.of(prefix), start]));
     for (let visits = 0; iterator.valid() && compareBytes(iterator.key(), last) < 0; iterator.next()) {

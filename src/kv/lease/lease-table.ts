@@ -319,7 +319,7 @@ function keyOf(name: string): Bytes {
  * object, positioned on that row.
  */
 export function* rowsWithPrefix(store: StateStore, prefix: number): Generator<StoreIterator> {
-  const iterator = store.newIterator({ showsDeletions: true });
+  const iterator = store.newIterator({ showsDeletions: true, isLazy: true });
   try {
     for (
       iterator.seek(Uint8Array.of(prefix));

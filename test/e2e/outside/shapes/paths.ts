@@ -66,6 +66,11 @@ export const paths: Record<string, (stage: Stage) => Promise<unknown>> = {
   async "snapshot save for etcd"({ run, other }) {
     await run(["snapshot", "save", join(other.directory, "saved"), "--format", "etcd"]);
   },
+  async "snapshot save of a stopped server"({ run, source, other, restart }) {
+    await source.kill9(0);
+    await run(["snapshot", "save", join(other.directory, "saved"), "--data-dir", source.dataDir(0)]);
+    await restart();
+  },
   "etcd's snapshot call": (stage) => callEtcd(stage, "snapshot"),
   async restore({ run, other, directory, client }) {
     await run(["snapshot", "restore", join(directory, "saved"), other.servers[0]!.configPath]);
