@@ -290,13 +290,15 @@ export class StateReader {
     try {
       let [count, bytes] = [0, 0];
       iterator.seek(userKey(start));
+      const before = iterator.surveyed ?? 0;
       for (
         let visits = 0;
         iterator.valid() && iterator.compareKey(userKeysEnd) < 0;
         visits++, iterator.next()
       ) {
         const key = iterator.key();
-        if (visits === visitsMax || bytes >= countedBytesMax) return { count, next: key.slice(1) };
+        const passed = visits + (iterator.surveyed ?? 0) - before;
+        if (passed >= visitsMax || bytes >= countedBytesMax) return { count, next: key.slice(1) };
         bytes += key.length;
         if (!iterator.isDeleted()) count++;
       }

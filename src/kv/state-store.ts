@@ -54,6 +54,8 @@ export interface StoreIteratorOptions {
 }
 
 export interface StoreIterator {
+  /** See `MergingIterator.surveyed`. */
+  readonly surveyed?: number;
   valid(): boolean;
   seek(target: Bytes): void;
   seekBefore(target: Bytes): void;

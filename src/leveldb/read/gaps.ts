@@ -47,6 +47,8 @@ const surveyedBytesMax = 1024 * 1024;
 export class Gaps {
   /** Counts the writes of the store, and the rises of its history floor. */
   changes = 0;
+  /** Counts the tombstones and gaps that surveys have passed. */
+  surveyed = 0;
   readonly #list = new SpanList<KnownGap>(bytesMax);
   readonly #open: () => TombstoneIterator;
 
@@ -104,6 +106,7 @@ export class Gaps {
         if (bytes >= surveyedBytesMax) break;
         const key = iterator.key();
         bytes += key.length;
+        this.surveyed++;
         const known = this.#list.find(key);
         if (visits === 0 || !isForward) start = known?.start ?? key;
         if (visits === 0 || isForward) end = known?.end ?? successorOf(key);

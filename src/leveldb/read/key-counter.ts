@@ -35,6 +35,8 @@ const spanKeysMax = spanKeys * 4;
 /** One scan ends after this many keys and tombstones, or bytes of their names. */
 const visitsMax = 1024;
 const visitedBytesMax = 4 * 1024 * 1024;
+/** It also ends when its searches for gaps have passed this many tombstones. */
+const surveyedMax = 4096;
 /** One call adds up at most this many counted spans. */
 const spansMax = 1024;
 /** A write into a counted span costs a lookup. This many cost as much as counting it anew. */
@@ -127,9 +129,10 @@ export class KeyCounter {
     try {
       let [count, bytes] = [0, 0];
       iterator.seek(start);
+      const surveyedEnd = iterator.surveyed + surveyedMax;
       for (let visits = 0; iterator.valid() && iterator.compareKey(end) < 0; visits++, iterator.next()) {
-        if (count === keysMax || visits === visitsMax || bytes >= visitedBytesMax)
-          return { count, end: copyBytes(iterator.key()) };
+        const isLong = visits === visitsMax || bytes >= visitedBytesMax || iterator.surveyed >= surveyedEnd;
+        if (count === keysMax || isLong) return { count, end: copyBytes(iterator.key()) };
         bytes += iterator.keyBytes();
         if (!iterator.isDeleted()) count++;
       }

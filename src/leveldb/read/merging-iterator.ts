@@ -170,6 +170,11 @@ export class MergingIterator {
     return this.#validCursor().key;
   }
 
+  /** Grows by one for each row that a search for gaps passes, which one step of any iterator may start. */
+  get surveyed(): number {
+    return this.#gaps?.surveyed ?? 0;
+  }
+
   /** Same as `this.key().length`, but without allocating. */
   keyBytes(): number {
     const { keyStart, keyEnd } = this.#validCursor().keyPlace;

@@ -147,6 +147,20 @@ test("a count visits long keys in short steps", () => {
   expect(Math.max(...steps)).toBeLessThan(8 * mebibyte);
 });
 
+test("a count passes many tombstones in short steps, although it searches for their gaps", () => {
+  const db = newStore();
+  for (let at = 0; at < 20_000; at++) db.put(`k${100_000 + at}`, "v", 1);
+  for (let at = 0; at < 20_000; at++) db.delete(`k${100_000 + at}`, 2);
+  db.put("kz", "v", 3);
+  let [start, sum, steps] = [versioned.start, 0, 0];
+  for (; start !== versioned.end; steps++) {
+    const { count, end } = db.store.countSome({ start, end: versioned.end });
+    [start, sum] = [end, sum + count];
+  }
+  expect(sum).toBe(1);
+  expect(steps).toBeGreaterThan(3);
+});
+
 test("an iterator surveys long tombstones in short steps", () => {
   const db = withLongKeys(false);
   for (let at = 0; at < 256; at++) db.delete(longKey(at), 2);

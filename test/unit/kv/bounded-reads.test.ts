@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
+import { userKey } from "../../../src/kv/keys.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { bytesOfCommand, featureLevelCommand, sessionlessPut } from "../../../src/wire/command.ts";
 import { supportedLevel } from "../../../src/wire/feature-level.ts";
 import { Replica } from "../../support/state/replica.ts";
 
-// Goal: work on some rows does not read the large rows that happen to lie next to them.
+// Goal: a read of the state does little work in one step, whatever rows lie in its way.
 
 const valueBytes = 1024 * 1024;
 
@@ -34,4 +35,14 @@ test("a slice of the count of keys ends after a few MiB of names", () => {
   const first = machine.countKeys(emptyBytes, 2048);
   expect(first.count).toBeWithin(1, 100);
   expect(machine.countKeys(first.next!, 2048)).toEqual({ count: 100 - first.count, next: undefined });
+});
+
+test("a slice of the count of keys ends after as many tombstones as keys, although it jumps over them", () => {
+  const { machine, db } = new Replica();
+  const keyOf = (at: number) => toUtf8(`${100_000 + at}`);
+  for (let at = 0; at < 10_000; at++) db.delete(userKey(keyOf(at)), 1);
+  expect(Number(fromUtf8(machine.countKeys(emptyBytes, 2048).next ?? emptyBytes))).toBeWithin(
+    101_000,
+    103_000,
+  );
 });
