@@ -8,7 +8,7 @@ import { connectTimeoutMs } from "../rpc/wire-limits.ts";
 import { supportedLevel } from "../wire/feature-level.ts";
 import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./arguments/given-options.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";
-import type { TlsOptions } from "./client-options.ts";
+import type { ClientEnv, TlsOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
 
 /** For each connection that `getClientEnds` has created from a configuration file, the `timeout` of that file, in ms. */
@@ -57,7 +57,11 @@ export async function tryConnect(
  * clientEndsOf("kvraft://db1:5001,db2:5001");
  * clientEndsOf([{ host: "db1", port: 5001 }, "db2:5001"]);
  */
-export function clientEndsOf(servers: GivenServers, env = realClientEnv(), clusterId?: string): ClientEnd[] {
+export function clientEndsOf(
+  servers: GivenServers,
+  env: ClientEnv = realClientEnv(),
+  clusterId?: string,
+): ClientEnd[] {
   return checkServers(servers).map((address) => newClientEnd(address, env, clusterId));
 }
 

@@ -73,9 +73,15 @@ export interface TlsOptions {
   readonly insecureSkipVerify?: boolean | undefined;
 }
 
+/** The network of a client. Only kvraft implements it, so that sockets and TLS stay out of the public types. */
+interface ClientNet {
+  /** @internal */
+  connect: Dialer["connect"];
+}
+
 export interface ClientEnv {
   readonly clock: Clock;
-  readonly net: Dialer;
+  readonly net: ClientNet;
   /** Returns a unique string on each call. Session names and lease ids are made from it. Default: a random one. */
   readonly newName?: () => string;
   /** Returns the value of the key of a lock, which tells who holds it. Without this function, the value is empty. */

@@ -563,189 +563,6 @@ interface Clock {
     soon(run: () => void): void;
 }
 
-/** What a port demands of a TLS connection, beyond a certificate of its CA. */
-interface TlsRules {
-    /** The other side's certificate must have one of these common names, and be for one of these hosts. */
-    readonly allowedNames?: readonly string[];
-    readonly allowedHosts?: readonly string[];
-    /** With `strict`, each CA needs a current revocation list of its own. Otherwise only the entries count, as in etcd. */
-    readonly crlCheck?: "strict" | "entries";
-    readonly minVersion?: "1.2" | "1.3";
-    readonly maxVersion?: "1.2" | "1.3";
-    /** Some of `cipherSuites`. */
-    readonly ciphers?: readonly string[];
-    /** Whether the common name of a client's certificate logs it in. */
-    readonly certificateLogin?: boolean;
-    /**
-     * With `name`, a peer's certificate must be for the name of its member. With `address` it must be for the address from
-     * which the peer dials, with `ca` any certificate of the CA will do, and with `none` the peer needs none.
-     */
-    readonly verify?: "name" | "address" | "ca" | "none";
-}
-
-/** Types for TLS. They do not depend on Bun's or Node.js's type declarations, so any code can import them. */
-
-/** Whether a TLS listener asks clients for a certificate, and whether they must present one. */
-type ClientAuth = "none" | "optional" | "required";
-/** An X.509 certificate. */
-interface Certificate {
-    /** The common name (CN) of the subject. Undefined unless the subject has exactly one. */
-    readonly name: string | undefined;
-    /** The user as whom the certificate logs a client in: `name`, unless the port has turned that off. */
-    readonly loginName: string | undefined;
-    /** The host names and IP addresses for which the certificate was issued, to show in log and error messages. */
-    readonly hosts: readonly string[];
-    readonly notBeforeMs: number;
-    readonly notAfterMs: number;
-    /** Whether the certificate may be used as a TLS server certificate. */
-    readonly isForServers: boolean;
-    /**
-     * Whether the certificate is valid for authenticating a cluster member. It must name a host, and list both extended key
-     * usages, serverAuth and clientAuth. A certificate that lists no usage does not qualify, because many tools create
-     * ordinary client certificates without one.
-     */
-    readonly isForMembers: boolean;
-    /** Whether a subject alternative name matches this host name or IP address. The common name never counts (RFC 9525). */
-    covers(host: string): boolean;
-    /** Whether the certificate, as that of a CA, lets the certificates below it have this extended key usage. */
-    permits(usage: "serverAuth" | "clientAuth"): boolean;
-}
-/** The certificates and settings for one side of a TLS connection. Immutable: a reload creates a new object. */
-interface TlsContext {
-    /** The certificates, private key and protocol settings, as options for node:tls. */
-    readonly options: {
-        readonly cert?: string;
-        readonly key?: string;
-        readonly ca?: string[];
-        readonly crl?: string[];
-        readonly allowPartialTrustChain?: true;
-        readonly requestCert: boolean;
-        readonly minVersion: "TLSv1.2" | "TLSv1.3";
-        readonly maxVersion?: "TLSv1.2" | "TLSv1.3";
-        readonly ciphers: string;
-        readonly secureOptions: number;
-    };
-    /** The result of `createSecureContext` of node:tls. All connections share it, so the PEM texts are parsed once. */
-    readonly secureContext: {
-        readonly context: unknown;
-    };
-    readonly clientAuth: ClientAuth;
-    readonly rules: TlsRules;
-    /** If true, outgoing connections do not verify the server's certificate. */
-    readonly insecureSkipVerify: boolean;
-    /** Our own certificate, which is presented to the peer in the handshake. */
-    readonly own: Certificate | undefined;
-    /** The CAs that are presented with `own`: its issuer, the issuer of that, and so on. */
-    readonly ownIssuers: readonly Certificate[];
-    readonly authorities: readonly Certificate[];
-    readonly revocationLists: readonly {
-        readonly pem: string;
-        readonly thisUpdateMs: number;
-        readonly nextUpdateMs: number | undefined;
-    }[];
-}
-/**
- * Why an outgoing TLS handshake failed. `isRefusal` is true for a certificate or protocol error, and false for a lost
- * connection.
- */
-interface HandshakeFailure {
-    readonly text: string;
-    readonly isRefusal: boolean;
-    /** Set if no trusted CA has signed the certificate. */
-    readonly isUntrusted?: boolean;
-}
-/** A second certificate of a port, for the clients that ask for `serverName`. */
-interface NamedContext {
-    readonly serverName: string;
-    readonly context: TlsContext;
-}
-
-/** The callbacks for a socket's events. None is called from inside a call to one of the socket's methods. */
-interface SocketHandler {
-    /** Called with received bytes. The buffer is not reused, so the handler may keep it without copying. */
-    data(bytes: Bytes): void;
-    /** Called after a partial `write`, once the socket can accept more bytes. */
-    drain(): void;
-    /** The other side has ended its stream and sends nothing more. It may still read. */
-    ended(): void;
-    /** The connection is closed. No other event follows. */
-    closed(reason: string): void;
-}
-/** A connected byte stream. */
-interface Socket {
-    /** The address of the other side as `host:port`, for the log. */
-    readonly remote: string;
-    /**
-     * Sends the bytes of [from, to), by default all. Returns how many bytes the socket has accepted: all, fewer, or -1
-     * when the socket is closed. The socket keeps no reference to `bytes`.
-     */
-    write(bytes: Bytes, from?: number, to?: number): number;
-    /** Half-closes the connection: sends FIN after all written bytes. The other side may continue to send. */
-    shutdown(): void;
-    /**
-     * Stops reading until `resume`, so that TCP backpressure eventually blocks the sender. The handler may still get `data`
-     * for bytes that were already read, but gets no `ended` until `resume`.
-     */
-    pause?(): void;
-    resume?(): void;
-    /**
-     * Makes TCP's keep-alive wait out a network outage of two minutes. By default it gives up within seconds, and its reset is
-     * lost in the outage. That suits only a protocol in which the other side sends pings, and so notices the loss by itself.
-     */
-    outlastOutages?(): void;
-    /** Closes the connection at once. Written bytes may be lost. */
-    terminate(): void;
-    /**
-     * Starts a TLS handshake as the client, and verifies that the server's certificate is for `host`. Write nothing before
-     * `done` is called. After a failure, call `terminate`. Absent if this implementation does not support TLS.
-     */
-    startTls?(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void;
-    /**
-     * Performs the server side of a TLS handshake, without a timeout.
-     *
-     * - If the peer sends plaintext instead, the socket's handler receives the plaintext. So check `isEncrypted`.
-     * - If the handshake or the certificate check fails, calls `rejected` and delivers no data. The caller may then write an
-     *   error message, and must close the socket. `canHear` says that only the certificate has failed.
-     * - `protocols` are offered by ALPN, the preferred one first.
-     * - `named` takes the place of `context` for a peer that asks for its server name. Such a peer is offered no `protocols`.
-     */
-    acceptTls?(context: TlsContext, rejected: (text: string, canHear?: boolean) => void, protocols?: readonly string[], named?: NamedContext): void;
-    /** Delivers the data of a rejected client after all, for a protocol in which only a request can get an error. */
-    hearRejected?(): void;
-    /**
-     * True for an in-memory connection from this process's HTTP server. The client certificate is not checked on such a
-     * connection, because the HTTP server does that check itself.
-     */
-    readonly isInProcess?: boolean;
-    /** Whether a TLS handshake has succeeded. */
-    readonly isEncrypted?: boolean;
-    /** Whether the peer has asked for the server name of `named` in `acceptTls`. */
-    readonly isNamed?: boolean;
-    /** The protocol that the TLS handshake has chosen by ALPN. */
-    readonly protocol?: string | undefined;
-    /** The certificate of the other side, only if it was verified. */
-    readonly certificate?: Certificate | undefined;
-}
-/**
- * The reason why an attempt to connect failed.
- *
- * - `refused`: the machine answered that nothing listens on the port.
- * - `reset`: the machine answered, but the connection broke before it was complete. This happens when a process ends
- *   before it accepts the connection.
- * - `unreachable`: any other reason, such as a broken network. Something may still listen on the port.
- */
-type ConnectFailure = "refused" | "reset" | "unreachable";
-/** Opens outgoing connections. This is the only part of `Net` that a client needs. */
-interface Dialer {
-    /**
-     * Starts to connect, and later calls either `opened` or `failed`, unless `cancel` is called first. Has no timeout except
-     * the operating system's, so callers should set their own.
-     */
-    connect(host: string, port: number, opened: (socket: Socket) => SocketHandler, failed: (reason: string, kind: ConnectFailure) => void): {
-        cancel(): void;
-    };
-}
-
 /**
  * A client's connection to one address. It reconnects automatically. Each call gets a result: the reply, or the reason why
  * there is none. All calls of one iteration of the event loop are sent in one write.
@@ -1028,9 +845,12 @@ interface TlsOptions {
     /** Skips verifying the servers' certificates. An attacker on the network path can then read and change all traffic. */
     readonly insecureSkipVerify?: boolean | undefined;
 }
+/** The network of a client. Only kvraft implements it, so that sockets and TLS stay out of the public types. */
+interface ClientNet {
+}
 interface ClientEnv {
     readonly clock: Clock;
-    readonly net: Dialer;
+    readonly net: ClientNet;
     /** Returns a unique string on each call. Session names and lease ids are made from it. Default: a random one. */
     readonly newName?: () => string;
     /** Returns the value of the key of a lock, which tells who holds it. Without this function, the value is empty. */
@@ -3047,11 +2867,7 @@ declare function tryConnect(address: Address | string, timeoutMs?: number, tls?:
  * clientEndsOf("kvraft://db1:5001,db2:5001");
  * clientEndsOf([{ host: "db1", port: 5001 }, "db2:5001"]);
  */
-declare function clientEndsOf(servers: GivenServers, env?: {
-    readonly clock: Clock;
-    readonly net: Dialer;
-    readonly holder?: () => string;
-}, clusterId?: string): ClientEnd[];
+declare function clientEndsOf(servers: GivenServers, env?: ClientEnv, clusterId?: string): ClientEnd[];
 
 /**
  * Reads a client configuration file (`servers`, `timeout`, `clusterId`, `tls`), and returns one ClientEnd (a connection
