@@ -7,19 +7,19 @@ import type { Method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { connectPatienceMs } from "../client-limits.ts";
-import { type Change, methodOf } from "./change.ts";
+import { type Change, methodOf, sizeOf } from "./change.ts";
 
 /** A pending write in `WriteQueue`. The same object is used for all attempts to send it. */
 export interface QueuedWrite extends Linked<QueuedWrite> {
   /** The name of the call in error messages, for example "put". */
   readonly name: string;
-  readonly change: Change;
+  change: Change;
   readonly isRead: boolean;
   readonly deadlineMs: number;
   /** How long its next attempt may take. */
   attemptMs: number;
   /** Decodes the result of the write from the answer of the servers. */
-  readonly read: (payload: ByteReader, head: AnswerHead) => unknown;
+  read: (payload: ByteReader, head: AnswerHead) => unknown;
   /** Resolves the caller's promise with the decoded result. A delete that finds no key resolves with `false`. */
   readonly resolve: (result: unknown) => void;
   /** The write's session, and its sequence number in that session. Both are assigned when the write is first sent. */
@@ -67,6 +67,8 @@ export class WriteAttempt implements PendingCall {
   readonly round: number;
   readonly timeoutMs: number;
   readonly connectMs: number;
+  /** The size of the change at the start of this attempt. */
+  readonly bytes: number;
   startedAt = 0;
   deadlineAt = 0;
   offset = -1;
@@ -86,6 +88,7 @@ export class WriteAttempt implements PendingCall {
   ) {
     this.#sender = sender;
     this.asked = write;
+    this.bytes = sizeOf(write.change);
     this.session = to.session;
     this.end = to.end;
     this.round = to.round;

@@ -21,7 +21,7 @@ import { CopyDetector } from "../copy-detector.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { failureOf, KVError, refusalError, resultGone, unchanged, withKey } from "../kv-error.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
-import { encodeChange, onlyReads, sizeOf, soleKeyOf } from "./change.ts";
+import { changeOf, encodeChange, onlyReads, sizeOf, soleKeyOf } from "./change.ts";
 import { type QueuedWrite, type Sender, type Session, WriteAttempt } from "./write-attempt.ts";
 
 /**
@@ -49,6 +49,9 @@ export interface WriteQueueOptions {
  * for the previous session and blocks the next, so these transactions stay in order with the writes.
  */
 const unnumbered: Session = { name: "", bornMs: 0, nextSequence: 0, usedAtMs: 0 };
+
+/** Takes the number of a refused write whose outcome is unknown. Each user may send it. */
+const filler = changeOf({ continuesAfterFailure: false, comparisons: [], ifTrue: [], ifFalse: [] });
 
 /**
  * A server is told the time of the whole call, because the next attempt continues the same write. A busy server may hold
@@ -308,7 +311,7 @@ export class WriteQueue {
     const { asked: write, session, end, round } = attempt;
     if (round === this.#round) {
       this.#inFlight--;
-      this.#inFlightBytes -= sizeOf(write.change);
+      this.#inFlightBytes -= attempt.bytes;
     }
     if (!write.isListed || write.session !== session) return this.#pump();
     if (reply.kind === "answer") {
@@ -321,6 +324,9 @@ export class WriteQueue {
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
     assert(write.openAttempts >= 0, "an attempt is closed at most once");
+    // The socket was closed before the write left. This process may be a copy that has only now seen that, and another
+    // copy may have used the same number.
+    if (reply.lost === "lost" && write.openAttempts === 0) this.#renew(session, write.sequence);
     // No server keeps the result of an unnumbered read, so a long one needs a longer attempt.
     if (session === unnumbered && (reply.isLate || reply.code === "ErrBusy")) write.attemptMs *= 2;
     // Each retry resends all queued writes and increments `#round`. If this attempt was sent before the latest retry, that
@@ -342,10 +348,7 @@ export class WriteQueue {
    */
   #nextRound({ end, timeoutMs }: WriteAttempt, failure: Failure): void {
     const { clock, search } = this.#options;
-    this.#round++;
-    this.#inFlight = 0;
-    this.#inFlightBytes = 0;
-    this.#unsent = this.#queue.first;
+    this.#rewind();
     const waitMs = search.failed(end, failure, timeoutMs, clock.monotonicMs());
     const closedPorts = search.takeClosedPorts();
     if (closedPorts !== undefined)
@@ -355,6 +358,13 @@ export class WriteQueue {
       this.#pause = undefined;
       this.#pump();
     });
+  }
+
+  #rewind(): void {
+    this.#round++;
+    this.#inFlight = 0;
+    this.#inFlightBytes = 0;
+    this.#unsent = this.#queue.first;
   }
 
   /**
@@ -382,7 +392,7 @@ export class WriteQueue {
     this.#nextRound(attempt, failure);
   }
 
-  /** Rejects and removes a write after a refusal that cannot be retried, for example `ErrTooLarge`. */
+  /** Rejects a write after a refusal that cannot be retried, for example `ErrTooLarge`. */
   #refused(write: QueuedWrite, failure: Failure): void {
     this.#window = 1;
     const session = write.session!;
@@ -392,9 +402,16 @@ export class WriteQueue {
       return this.#renew(session, write.sequence);
     }
     // The server refused this attempt, but an earlier attempt may have put the write into the log, for example on a server
-    // with higher limits. So reject the write with the outcome `unknown`. Do the same for every other write of this session
-    // that may have been applied.
+    // with higher limits. So the outcome is unknown.
     giveUp(write, failure.code, failure.text);
+    if (write.change !== filler) {
+      // The later writes may have been applied too, so they cannot move. They need this number to be used, by either change.
+      write.isAbandoned = true;
+      write.change = filler;
+      write.read = () => undefined;
+      this.#rewind();
+      return this.#dropAbandoned();
+    }
     this.#remove(write);
     for (const other of this.#queue) {
       if (other.session !== session || !mayBeApplied(other)) continue;

@@ -17,9 +17,16 @@ function copyOf(world, ownName) {
       host,
       port,
       (socket) => {
-        const own = { socket, isDead: false };
+        const own = { socket, handler: undefined, isDead: false, isClosed: false };
         state.sockets.push(own);
-        const handler = opened(socket);
+        // The simulated socket may take no byte at all.
+        const write = (...given) => (own.isClosed ? -1 : socket.write(...given) || write(...given));
+        const handler = opened(
+          new Proxy(socket, {
+            get: (_, name) => (name === "write" ? write : (socket[name]?.bind?.(socket) ?? socket[name])),
+          }),
+        );
+        own.handler = handler;
         return {
           data: (bytes) => own.isDead || handler.data(bytes),
           drain: () => handler.drain(),
@@ -36,15 +43,20 @@ function copyOf(world, ownName) {
   const resume = (how, stoppedMs) => {
     delete end.serverTimeMs;
     state.prefix = ownName;
-    if (how === "closed sockets") for (const { socket } of state.sockets) socket.terminate();
-    else for (const own of state.sockets) own.isDead = true;
+    for (const own of state.sockets) {
+      if (how === "closed sockets") own.socket.terminate();
+      else own.isDead = true;
+      own.isClosed = how.endsWith("not seen");
+      if (own.isClosed) world.clock.after(1, () => own.handler.closed("reset"));
+    }
     if (how === "dead sockets") state.stoppedMs += stoppedMs;
   };
-  return { client: new KVClient([end], { env }), resume };
+  return { client: new KVClient([end], { env }), resume, flush: () => end.flush() };
 }
 
 test.each([
   ["closed sockets", 3_000],
+  ["closed sockets that they have not seen", 3_000],
   ["dead sockets", 3_000],
   ["dead sockets", 11 * 60_000],
 ])("two copies with %s keep all their pipelined writes after %d ms", (how, stoppedMs) =>
@@ -57,7 +69,7 @@ test.each([
       world.machines[0].runDisk();
     }
     for (const { resume } of copies) resume(how, stoppedMs);
-    await sleep(1);
+    if (!how.endsWith("not seen")) await sleep(1);
     await Promise.all(
       copies.flatMap((copy) => [1, 2, 3].map((at) => copy.client.put(`${copy.name}${at}`, "1"))),
     );
@@ -73,6 +85,8 @@ test.each(["closed sockets", "dead sockets"])(
       for (const copy of copies) await copy.client.put("started", "1");
       await sleep(3_000);
       const pending = copies.map((copy) => copy.client.increment("pending"));
+      // The write has left before the snapshot. Otherwise it could not be told from a new write of each copy.
+      for (const { flush } of copies) flush();
       for (const { resume } of copies) resume(how, 3_000);
       await sleep(1);
       await Promise.all([...pending, ...copies.map((copy) => copy.client.put(copy.name, "1"))]);

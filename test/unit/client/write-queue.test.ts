@@ -306,22 +306,45 @@ test("the writes behind a refused write move to a new session, in order", async 
   await cluster.close();
 });
 
-test("a write that is refused after an attempt that may have been proposed is unknown, and later writes are not repeated", async () => {
+/** The first server accepts all writes and loses its leadership. The second one refuses those that `refuses` names. */
+function refusingAfterFailover(refuses: (request: Request) => boolean): FakeCluster {
   const cluster = new FakeCluster(2);
   const [wide, narrow] = cluster.servers;
-  // The limits of the two servers differ: the first one accepts a write that is too large for the second one. Then the
-  // first one loses its leadership.
+  let applied = 0;
   wide!.handle = (request) => request.refuse("CommitTimeout", { leader: narrow!.name });
   narrow!.handle = (request) => {
-    if (request.key === "large") request.refuse("ErrTooLarge");
-    else request.ok();
+    if (refuses(request)) return request.refuse("ErrTooLarge");
+    if (request.text.includes("s1#") && request.sequence > applied + 1)
+      return request.refuse("ErrOutOfOrder");
+    applied = Math.max(applied, request.sequence);
+    request.ok();
   };
+  return cluster;
+}
+
+test("a write that is refused after an attempt that may have been proposed is unknown, and an empty transaction fills its number", async () => {
+  const cluster = refusingAfterFailover(({ key }) => key.startsWith("large"));
+  const calls = puts(cluster, "large=!", "b=2", "larger=!", "d=4");
+  await cluster.runUntil(() => calls.every((call) => call.isSettled));
+  expect(results(calls)).toEqual(["unknown/ErrTooLarge", "OK", "unknown/ErrTooLarge", "OK"]);
+  // The writes may have been applied in the first session, so the client must not send them in another one.
+  expect(new Set(cluster.servers[1]!.take())).toEqual(
+    new Set([
+      ...["put large=! s1#1", "transaction s1#1", "put b=2 s1#2"],
+      ...["put larger=! s1#3", "transaction s1#3", "put d=4 s1#4"],
+    ]),
+  );
+  await cluster.close();
+});
+
+test("if the empty transaction is refused too, the later writes are unknown, and are not repeated", async () => {
+  const cluster = refusingAfterFailover(({ key }) => key === "large" || key === "");
+  const narrow = cluster.servers[1];
   const calls = puts(cluster, "large=!", "b=2");
   await cluster.runUntil(() => calls.every((call) => call.isSettled));
   expect(results(calls)).toEqual(["unknown/ErrTooLarge", "unknown/ErrTooLarge"]);
-  // The write may have been applied in the first session, so the client must not send it in another one.
   await cluster.run(3000);
-  expect(new Set(narrow!.take())).toEqual(new Set(["put large=! s1#1", "put b=2 s1#2"]));
+  expect(new Set(narrow!.take())).toEqual(new Set(["put large=! s1#1", "transaction s1#1", "put b=2 s1#2"]));
   const next = puts(cluster, "c=3");
   await cluster.runUntil(() => next[0]!.isSettled);
   expect(narrow!.take()).toEqual(["put c=3 s2#1"]);
