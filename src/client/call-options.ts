@@ -22,12 +22,21 @@ export const idempotencyOption: unique symbol = Symbol("idempotency");
  */
 export const sessionOption: unique symbol = Symbol("session");
 
+/**
+ * The option with which a call that has read first gives its write the position that it has reserved in the queue.
+ *
+ * @internal
+ */
+export const reservedOption: unique symbol = Symbol("reserved");
+
 /** Options of a single call. */
 export interface CallOptions {
   /** @internal */
   readonly [idempotencyOption]?: IdempotencyStamp | undefined;
   /** @internal */
   readonly [sessionOption]?: SessionStamp | undefined;
+  /** @internal */
+  readonly [reservedOption]?: object | undefined;
   /** The time limit of the call, in ms. Default: the `timeoutMs` of the client. */
   readonly timeoutMs?: number;
   /**
@@ -61,6 +70,12 @@ export interface PutOptions extends WriteOptions, GivenLifetime {}
 /** Options of `increment`. */
 export interface IncrementOptions extends PutOptions, CounterBounds {}
 
+/** Options of `tx.increment`. */
+export interface CounterOptions extends CounterBounds {
+  /** The TTL of the key in ms, unless it has a TTL or a lease already. */
+  readonly ttlMs?: number | undefined;
+}
+
 /** Options of `modify` and `update`. */
 export interface ModifyOptions extends WriteOptions, ModifiedLifetime {}
 
@@ -80,6 +95,8 @@ export interface CallContext {
   readonly timeoutMs: number;
   readonly search: { readonly isClusterReplaced: boolean; readonly tlsProblems: readonly string[] };
   readonly delayWarning: DelayWarning;
+  /** @internal */
+  readonly writes: { reserve(): object; release(reserved: object): void };
 }
 
 /** Returns the time limit of a call, in ms. Throws TypeError when `timeoutMs` is not a number above 0. */

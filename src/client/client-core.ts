@@ -13,7 +13,14 @@ import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./arguments/given-options.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
-import { abortable, type CallOptions, idempotencyOption, sessionOption, timeoutOf } from "./call-options.ts";
+import {
+  abortable,
+  type CallOptions,
+  idempotencyOption,
+  reservedOption,
+  sessionOption,
+  timeoutOf,
+} from "./call-options.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
@@ -32,6 +39,7 @@ import { Credentials } from "./users/credentials.ts";
 import { DelayWarning } from "./watch/delay-warning.ts";
 import type { Change, SendChange } from "./writes/change.ts";
 import { StampedWrite } from "./writes/stamped-write.ts";
+import type { QueuedWrite } from "./writes/write-attempt.ts";
 import { WriteQueue } from "./writes/write-queue.ts";
 
 export class ClientCore {
@@ -60,7 +68,7 @@ export class ClientCore {
   readonly send: SendChange = withLockCondition((name, change, read, options) =>
     this.write(name, () => change, read, options),
   );
-  readonly #writes: WriteQueue;
+  readonly writes: WriteQueue;
   /** The connections that `endOf` has made, also those that are still closing. */
   readonly #ends = new Set<ClientEnd>();
 
@@ -103,12 +111,12 @@ export class ClientCore {
     this.newName = () => newName();
     this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });
     this.reads = new ReadWindow(clock, this.calls);
-    this.#writes = new WriteQueue({ clock, search: this.search, newName: this.newName });
+    this.writes = new WriteQueue({ clock, search: this.search, newName: this.newName });
   }
 
   /** Changes whenever this process may have become one of several copies, which must then drop what they would share. */
   get ownership(): object {
-    return this.#writes.ownership;
+    return this.writes.ownership;
   }
 
   /** All connections of the client. */
@@ -133,14 +141,15 @@ export class ClientCore {
         return () => stamped.end("Aborted", "the call was aborted");
       }
       const idempotency = options[idempotencyOption];
-      const write = this.#writes.write({
+      const write = this.writes.write({
         name,
         change: idempotency === undefined ? changeOf() : { ...changeOf(), idempotency },
         timeoutMs,
         read,
         resolve: settle,
+        reserved: options[reservedOption] as QueuedWrite | undefined,
       });
-      return () => this.#writes.abort(write);
+      return () => this.writes.abort(write);
     });
   }
 
@@ -180,7 +189,7 @@ export class ClientCore {
     this.scope.close();
     this.reads.close();
     this.calls.close();
-    this.#writes.close();
+    this.writes.close();
     await Promise.all(this.ends.map((end) => end.close()));
   }
 

@@ -13,7 +13,7 @@ import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { checkWhole } from "./arguments/given-numbers.ts";
 import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
 import { isRange } from "./arguments/given-range.ts";
-import { checkPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
+import { checkedPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
 import type { CallOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
@@ -36,7 +36,7 @@ import { type PurgeOptions, type PurgeReport, runPurge } from "./cluster/purge.t
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { statusFromHere } from "./cluster/status-from-here.ts";
 import { measureUsage, type Usage, type UsageOptions } from "./cluster/usage.ts";
-import type { CollectionKey } from "./collection/array-key.ts";
+import type { CollectionKey, GivenKey } from "./collection/array-key.ts";
 import { Collection } from "./collection/collection.ts";
 import type { StandardSchema } from "./collection/schema.ts";
 import { traceMethods } from "./diagnostics.ts";
@@ -228,14 +228,14 @@ export class KVClient extends KeyClient implements KeySpace {
 
   /**
    * Returns a view of the keys that begin with `prefix`. It shares this client's connections, and ends with it. Throws
-   * TypeError if the prefix ends in a letter or a digit, unless `openPrefix` allows that.
+   * TypeError if the prefix ends in a letter or a digit, unless `openPrefix` allows that. The array `["a", 1]` is the prefix
+   * of all arrays that begin with these parts.
    *
    * @example
    * await client.namespace("app/").put("a", "1"); // writes app/a
    */
-  namespace(prefix: GivenBytes, options: PrefixOptions = {}): Namespace {
-    checkPrefix(prefix, options);
-    return new Namespace(this, prefix, this.#core);
+  namespace(prefix: GivenKey, options: PrefixOptions = {}): Namespace {
+    return new Namespace(this, checkedPrefix(prefix, options), this.#core);
   }
 
   /**

@@ -1,6 +1,7 @@
 /** The channels `kvraft:call` and `kvraft:connection` of `node:diagnostics_channel`. */
 import { nodeDiagnostics } from "../env/node-modules.ts";
 import { fromUtf8, isBytes } from "../lib/bytes.ts";
+import { encodeKey } from "./collection/array-key.ts";
 import { KVError } from "./kv-error.ts";
 
 /** The context of the tracing channel `kvraft:call`. It never has a value or a password. */
@@ -48,7 +49,7 @@ export function traced<T>(name: string, key: unknown, run: () => Promise<T>): Pr
 async function trace<T>(name: string, key: unknown, run: () => Promise<T>): Promise<T> {
   const context: TracedCall = {
     name,
-    key: typeof key === "string" ? key : isBytes(key) ? fromUtf8(key) : undefined,
+    key: textOf(key),
   };
   // `tracePromise` publishes the result and the error of its function, so the real ones go past it.
   let call!: Promise<T>;
@@ -63,6 +64,16 @@ async function trace<T>(name: string, key: unknown, run: () => Promise<T>): Prom
   };
   await calls!.tracePromise(silent, context).catch(() => {});
   return call;
+}
+
+function textOf(key: unknown): string | undefined {
+  if (!Array.isArray(key)) return typeof key === "string" ? key : isBytes(key) ? fromUtf8(key) : undefined;
+  try {
+    return encodeKey(key);
+  } catch {
+    // The call itself reports that.
+    return undefined;
+  }
 }
 
 function withoutValues(name: string, error: unknown): Error {

@@ -11,6 +11,10 @@ export function isContainer(value: Json | undefined): value is Json[] | Record<s
   return typeof value === "object" && value !== null;
 }
 
+export function isObject(value: Json | undefined): value is Record<string, Json> {
+  return isContainer(value) && !Array.isArray(value);
+}
+
 /** Returns a field or an item, but nothing that is inherited, such as `constructor`. */
 export function partOf(value: Json | undefined, name: string): Json | undefined {
   return isContainer(value) && Object.hasOwn(value, name) ? (value as Record<string, Json>)[name] : undefined;

@@ -19,6 +19,7 @@ import {
   type WriteOptions,
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
+import { type GivenKey, givenKeyOf } from "./collection/array-key.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import { traced } from "./diagnostics.ts";
 import { jsonOf, parseJsonOf } from "./json-values.ts";
@@ -42,7 +43,6 @@ import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import type { SendChange } from "./writes/change.ts";
 import { type BatchChange, CompoundWrites, readRevision, transactionOf } from "./writes/compound-writes.ts";
 import { runWithLifetime } from "./writes/default-lifetime.ts";
-import { incrementFailure } from "./writes/increment-failure.ts";
 import { readKept, readRecord, readText } from "./writes/kept-value.ts";
 import { type DeleteRangeOptions, deleteRange } from "./writes/range-deletion.ts";
 import {
@@ -286,7 +286,7 @@ export class KeyClient {
    * @example
    * const seat = await client.increment("seats/taken", 1, { max: 20 });
    */
-  increment(key: GivenBytes, by: bigint | number = 1, options: IncrementOptions = {}): Promise<bigint> {
+  increment(key: GivenKey, by: bigint | number = 1, options: IncrementOptions = {}): Promise<bigint> {
     const refusal = refusalOf("increment", options, optionsOf.increment);
     if (refusal !== undefined) return refusal;
     if (givesLifetime(options)) return this.#incrementWithLifetime(key, by, options);
@@ -442,17 +442,12 @@ export class KeyClient {
   }
 
   async #incrementWithLifetime(
-    key: GivenBytes,
+    key: GivenKey,
     by: bigint | number,
     options: IncrementOptions,
   ): Promise<bigint> {
-    const add = additionOf(keyOf(key), by, options);
-    try {
-      return (await runWithLifetime(this.#core.send, "increment", transactionOf([], [add]), options))
-        .results[0]!.sum!;
-    } catch (error) {
-      throw incrementFailure(error, add);
-    }
+    const asked = transactionOf([], [additionOf(givenKeyOf(key), by, options)]);
+    return (await runWithLifetime(this.#core.send, "increment", asked, options)).results[0]!.sum!;
   }
 
   async #getAt(key: GivenBytes, options: ReadOptions): Promise<ScannedRecord | undefined> {

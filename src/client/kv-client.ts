@@ -38,6 +38,7 @@ export type { ModifiedLifetime } from "./arguments/modified-lifetime.ts";
 export type { PrefixOptions } from "./arguments/open-prefix.ts";
 export type {
   CallOptions,
+  CounterOptions,
   HeldLock,
   IncrementOptions,
   ModifyOptions,
@@ -60,7 +61,14 @@ export type {
   VerifyOptions,
 } from "./cluster/standby-control.ts";
 export type { Space, Usage, UsageOptions } from "./cluster/usage.ts";
-export type { ArrayKey, CollectionKey, CollectionRange } from "./collection/array-key.ts";
+export {
+  type ArrayKey,
+  type CollectionKey,
+  type CollectionRange,
+  decodeKey,
+  encodeKey,
+  type GivenKey,
+} from "./collection/array-key.ts";
 export type { Collection } from "./collection/collection.ts";
 export type {
   CollectionCache,
@@ -102,7 +110,7 @@ export type { KeyRecord } from "./remaining-time.ts";
 export type { ActiveTransaction } from "./transact/active-transaction.ts";
 export type { TransactFunction, TransactOptions } from "./transact/transact-call.ts";
 export type { TransactionCollection } from "./transact/transaction-collection.ts";
-export type { TransactionScanOptions } from "./transact/transaction-keys.ts";
+export type { TransactionRenameOptions, TransactionScanOptions } from "./transact/transaction-keys.ts";
 export type { TransactionScan } from "./transact/transaction-scan.ts";
 export type { Auth, Token } from "./users/client-auth.ts";
 export type { PermittedKeys, Roles } from "./users/client-roles.ts";

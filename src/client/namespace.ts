@@ -1,7 +1,7 @@
 import { type Bytes, concatBytes, fromUtf8 } from "../lib/bytes.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
-import { checkPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
+import { checkedPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
 import type {
   CallContext,
   CallOptions,
@@ -11,7 +11,7 @@ import type {
   RenameOptions,
   WriteOptions,
 } from "./call-options.ts";
-import type { CollectionKey } from "./collection/array-key.ts";
+import { type CollectionKey, type GivenKey, givenKeyOf } from "./collection/array-key.ts";
 import { Collection } from "./collection/collection.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import type { StandardSchema } from "./collection/schema.ts";
@@ -81,9 +81,8 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   /** Returns a namespace within this one. */
-  namespace(prefix: GivenBytes, options: PrefixOptions = {}): Namespace {
-    checkPrefix(prefix, options);
-    return new Namespace(this.#client, this.#key(prefix), this.#context);
+  namespace(prefix: GivenKey, options: PrefixOptions = {}): Namespace {
+    return new Namespace(this.#client, this.#key(checkedPrefix(prefix, options)), this.#context);
   }
 
   collection<Value = unknown, Input = Value>(
@@ -152,8 +151,8 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     return this.#client.putIfRevision(this.#key(key), value, revision, options);
   }
 
-  async increment(key: GivenBytes, by: bigint | number = 1, options: IncrementOptions = {}): Promise<bigint> {
-    return this.#client.increment(this.#key(key), by, options);
+  async increment(key: GivenKey, by: bigint | number = 1, options: IncrementOptions = {}): Promise<bigint> {
+    return this.#client.increment(this.#key(givenKeyOf(key)), by, options);
   }
 
   async rename(from: GivenBytes, to: GivenBytes, options: RenameOptions = {}): Promise<boolean> {

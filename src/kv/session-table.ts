@@ -30,6 +30,7 @@ import {
   sessionResultsMax,
   sessionsMax,
 } from "../wire/state-limits.ts";
+import { isCounterStatus } from "../wire/transaction/counter-failure.ts";
 import { goneResult, noBranches } from "./branches.ts";
 import { type KeptPayload, KeptPayloads, newPayload } from "./kept-payloads.ts";
 import type { Result } from "./result.ts";
@@ -432,6 +433,8 @@ function isExpired(session: Session, clockMs: number): boolean {
 
 /** Returns the answer to a retried command: its saved result. Returns ErrResultGone if the result's data was not kept. */
 function resultOf({ status, revision, payload, branches = noBranches }: KeptResult): Result {
+  // ErrResultGone would say that the transaction was applied.
+  if (isCounterStatus(status)) return { status, revision, payload: payload ?? emptyBytes };
   return payload === undefined ? goneResult(revision, branches) : { status, revision, payload };
 }
 

@@ -94,6 +94,9 @@ export const checkedRotationLevel = 10;
 /** A leader that supports this level closes the attempts of tagged commands on request, whatever the cluster's level is. */
 export const closedAttemptsLevel = 10;
 
+/** From this feature level on, a transaction that fails at a number says where (transaction/counter-failure.ts). */
+export const counterFailureLevel = 10;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 
@@ -105,7 +108,12 @@ const releases: Readonly<Record<FeatureLevel, { readonly version: string; readon
       "password rotation, conditions on numbers and on the number of keys, counters with bounds, " +
       "Idempotency-Key, compact --purge, writes of etcd's API that survive a change of the leader",
   },
-  10: { version: "0.17.0", adds: "a check that refuses the second of two concurrent password rotations" },
+  10: {
+    version: "0.17.0",
+    adds:
+      "a check that refuses the second of two concurrent password rotations, " +
+      "errors that name the counter at which a transaction has failed",
+  },
 };
 
 /** Returns the oldest release that can be a member beside this build at this level. Undefined if this build knows none. */

@@ -26,6 +26,15 @@ async function connect() {
   }
   const { makeKVClient } = await import(new URL("../../dist/library/client/kv-client.js", import.meta.url));
   const client = makeKVClient(endpoints.split(","));
+  let jobs = 0;
+  if (kind === "quota")
+    return () => {
+      const id = jobs++;
+      return client.transact((tx) => {
+        tx.increment("quota", 1, { max: countMax });
+        tx.putJson(`jobs/${id}`, { id });
+      });
+    };
   return (from, to) =>
     from === to
       ? client.increment("counter", 1, { max: countMax })

@@ -1,6 +1,6 @@
 /**
  * @benchmark Transfers and a bounded counter compared with etcd3's STM on etcd, and the job queue's recipe (needs Go):
- * ROUNDS=3, SECONDS=3, ONLY=transfers, counter or queue, RUNTIME=node (of the clients)
+ * ROUNDS=3, SECONDS=3, ONLY=transfers, counter, quota or queue, RUNTIME=node (of the clients)
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -96,6 +96,22 @@ async function compareWithStm(cluster, title, callers, workloads) {
   );
 }
 
+async function quota(cluster) {
+  const stores = ["kvraft", "quota"].map((kind) => ({
+    kind,
+    clients: [startClient(kind, cluster.endpoints)],
+  }));
+  const rates = stores.map(() => []);
+  for (const store of stores) await measure(store, 64, 1, 1);
+  for (let round = 0; round < rounds; round++)
+    for (const [at, store] of stores.entries()) rates[at].push((await measure(store, 64, 1, 1)).rate);
+  console.log("\nCalls per second of 64 callers that take from one quota.\n");
+  printTable(
+    ["increment", "transact with an increment and a put", "ratio"],
+    [[...rates.map(withSpread), ratioWithSpread(rates[1], rates[0])]],
+  );
+}
+
 async function queue(cluster) {
   const [recipe] = /^\/\/ queue\.ts\n.*?(?=^```)/ms.exec(readFileSync(join(root, "docs/recipes.md"), "utf8"));
   const program = join(temporaryDirectory(), "queue.ts");
@@ -136,6 +152,6 @@ const transfers = (cluster) => compareWithStm(cluster, "Transfers", 32, transfer
 const counter = (cluster) => compareWithStm(cluster, "Changes of one bounded counter", 64, counterLoads);
 
 await runBenchmark(async () => {
-  const [cluster, parts] = [await Cluster.start({ nodes: 3 }), { transfers, counter, queue }];
+  const [cluster, parts] = [await Cluster.start({ nodes: 3 }), { transfers, counter, quota, queue }];
   for (const name of namesOption("ONLY", Object.keys(parts))) await parts[name](cluster);
 });

@@ -717,16 +717,57 @@ interface GivenRange {
 }
 
 /**
- * The lifetime in `modify` and `update`. Without these options, the key keeps its TTL and its lease. `ttlMs` and `expires`
- * are refused for a key that has a TTL, because they could mean either of the two options below. `lease` is refused
+ * The lifetime in `modify` and `update`. Without these options, the key keeps its TTL and its lease. `lease` is refused
  * for a key with another lease, and for a key with a TTL unless an option says what becomes of that TTL.
  */
-interface ModifiedLifetime extends GivenLifetime {
+interface ModifiedLifetime extends Omit<GivenLifetime, "ttlMs"> {
+    /** A number is refused, because it could mean either `ttlMsIfNew` or `renewTtlMs`. */
+    readonly ttlMs?: "keep" | "none" | undefined;
     /** The TTL of the key if this call creates it, in ms. */
     readonly ttlMsIfNew?: number | undefined;
     /** The TTL of the key after this call, in ms, whatever it was before. */
     readonly renewTtlMs?: number | undefined;
 }
+
+/**
+ * Encodes an array as a key. This is a stored format, which docs/reference/client.md specifies: never change it.
+ *
+ *     ["acme", "a/b", new Date(0), 42, -42]    acme/a~1b/~@1970-01-01T00:00:00.000Z/~b42/~Y57-42
+ */
+
+/** A key in parts. A number must be a safe integer, and gives the same key as the equal bigint. */
+type ArrayKey = readonly (string | number | bigint | Date)[];
+/** An array is encoded as a string. A string is used as it is, so the `key` of an entry names that entry. */
+type CollectionKey = string | ArrayKey;
+/** A range whose bounds may be arrays. A key must match every field that is set. */
+interface CollectionRange {
+    /** Only keys that begin with this text, or that have these parts and at least one more. */
+    readonly prefix?: GivenBytes | ArrayKey;
+    /** The inclusive lower bound. */
+    readonly start?: GivenBytes | ArrayKey;
+    /** The exclusive upper bound. */
+    readonly end?: GivenBytes | ArrayKey;
+}
+/** The options of a call of the client, with the range of a collection. */
+type InCollection<Options> = Omit<Options, keyof CollectionRange | "after" | "key"> & CollectionRange;
+/** A key as text, as bytes, or in parts. */
+type GivenKey = GivenBytes | ArrayKey;
+/**
+ * Returns the key that an array stands for, as locks, permissions, `get` and `delete` need it. Throws TypeError for an
+ * empty array, and for a part that is no string, integer or Date.
+ *
+ * @example
+ * encodeKey(["orders", "a/b", 42]); // "orders/a~1b/~b42"
+ */
+declare function encodeKey(parts: ArrayKey): string;
+/**
+ * Returns the parts of a key. An integer is a number if it is safe, and otherwise a bigint. Nothing checks that the parts
+ * are of the type `Parts`. Throws TypeError for a text that `encodeKey` never returns.
+ *
+ * @example
+ * const [due, id] = decodeKey<[Date, string]>(entry.key);
+ */
+declare function decodeKey<Parts extends ArrayKey = ArrayKey>(key: string): Parts;
 
 interface PrefixOptions {
     /** Allows a prefix that ends in a letter or a digit. Then `tenant1` also covers the keys of `tenant10`. */
@@ -772,6 +813,11 @@ interface PutOptions extends WriteOptions, GivenLifetime {
 }
 /** Options of `increment`. */
 interface IncrementOptions extends PutOptions, CounterBounds {
+}
+/** Options of `tx.increment`. */
+interface CounterOptions extends CounterBounds {
+    /** The TTL of the key in ms, unless it has a TTL or a lease already. */
+    readonly ttlMs?: number | undefined;
 }
 /** Options of `modify` and `update`. */
 interface ModifyOptions extends WriteOptions, ModifiedLifetime {
@@ -914,6 +960,58 @@ interface Stale<T> {
      * since it started.
      */
     readonly ageMs: number | undefined;
+}
+
+/**
+ * The effect of a failed call on the data:
+ *
+ * - `not-done`: nothing was changed, and a retry may succeed (example: no server was reachable)
+ * - `refused`:  nothing was changed, and a server would refuse a retry too (example: the key is too long)
+ * - `done`:     the servers ran the call, and its result is the error `code` (example: `ErrNotNumber`); do not retry
+ * - `unknown`:  the change may have been made, or may still be made
+ */
+type Outcome = "not-done" | "refused" | "done" | "unknown";
+/** The code of a KVError. It may be any string, because later versions add codes. */
+type KVErrorCode = Exclude<Status, "OK"> | "Deadline" | "Aborted" | "Closed" | "Unreachable" | "TwoClusters" | "ErrStale" | "NotText" | "NotJson" | "NotValid" | "Locked" | "LockLost" | "LeaseLost" | "Released" | "Damaged" | (string & {});
+/** One reason why a schema has refused a value. `path` leads to the field, and is empty for the whole value. */
+interface ValueIssue {
+    readonly message: string;
+    readonly path: readonly PropertyKey[];
+}
+/**
+ * A call failed. `outcome` says whether the call may have changed anything. `code` names the reason:
+ *
+ * - a status of the servers, for example `ErrTooLarge` (wire/result-status.ts lists them)
+ * - `Deadline`: the time limit of the call has passed
+ * - `Aborted`: the signal of the call was aborted
+ * - `Closed`: the client was closed
+ * - `Unreachable`: no server answered a stale read, or with `failFast` nothing listens on any port
+ * - `TwoClusters`: the addresses of the client lead to two clusters, and it does not choose between them
+ * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
+ * - `NotText`: `modify` or `update` found a value that is not UTF-8 text; use `updateBytes` instead
+ * - `NotJson`: `getJson` or a collection found a value that is not JSON
+ * - `NotValid`: a value does not match the schema of its collection; `issues` says where and why
+ * - `Locked`: another client still held the lock after `waitMs`
+ * - `LockLost`: the lock passed as `whileHeld` is not held any more, or that of `withLock` was lost while its function ran
+ * - `LeaseLost`, `Released`: the abort reason of the signals `lease.lost` and `lock.signal`; `Released` is also the
+ *   error of updating a released registration
+ * - `Damaged`: the checksum of a snapshot is wrong
+ */
+declare class KVError extends Error {
+    readonly name = "KVError";
+    readonly outcome: Outcome;
+    readonly code: KVErrorCode;
+    /** If the call was about one key: that key as text, with the prefix of its namespace or collection. */
+    readonly key?: string;
+    /** Only with the code `NotValid`. */
+    readonly issues?: readonly ValueIssue[];
+    /** Only with the code `ErrCompacted`: the oldest revision that can still be read. */
+    readonly oldestRevision?: number;
+    /** Only with the code `ErrResultGone`: the revision of the database after the call. */
+    readonly revision?: number;
+    /** Only with the code `ErrResultGone`: whether the conditions were true. */
+    readonly isTrue?: boolean;
+    constructor(outcome: Outcome, code: KVErrorCode, message: string, oldestRevision?: number);
 }
 
 /** The load of a cluster. The lists begin with the busiest item. */
@@ -1160,28 +1258,6 @@ interface Usage extends Space {
 }
 
 /**
- * Encodes an array as a key. This is a stored format, which docs/reference/client.md specifies: never change it.
- *
- *     ["acme", "a/b", new Date(0), 42, -42]    acme/a~1b/~@1970-01-01T00:00:00.000Z/~b42/~Y57-42
- */
-
-/** A key in parts. A number must be a safe integer, and gives the same key as the equal bigint. */
-type ArrayKey = readonly (string | number | bigint | Date)[];
-/** An array is encoded as a string. A string is used as it is, so the `key` of an entry names that entry. */
-type CollectionKey = string | ArrayKey;
-/** A range of a collection's keys. A key must match every field that is set. */
-interface CollectionRange {
-    /** Only keys that begin with this text, or that have these parts and at least one more. */
-    readonly prefix?: GivenBytes | ArrayKey;
-    /** The inclusive lower bound. */
-    readonly start?: GivenBytes | ArrayKey;
-    /** The exclusive upper bound. */
-    readonly end?: GivenBytes | ArrayKey;
-}
-/** The options of a call of the client, with the range of a collection. */
-type InCollection<Options> = Omit<Options, keyof CollectionRange | "after" | "key"> & CollectionRange;
-
-/**
  * The result of `client.scan()` or `client.versions()`. Read it with `for await`. The client requests the next
  * page while the application uses the present one, so at most two pages are in memory. Leaving the loop early cancels the
  * scan.
@@ -1357,58 +1433,6 @@ declare const deleteKey$1: unique symbol;
 type NextValue<Value extends string | Bytes = string> = (value: Value | undefined) => GivenBytes | typeof deleteKey$1 | Promise<GivenBytes | typeof deleteKey$1>;
 /** The function of `modify`. It gets undefined for a missing key, and returns undefined to write nothing. */
 type Modifier<Value> = (value: Value | undefined) => Value | undefined | Promise<Value | undefined>;
-
-/**
- * The effect of a failed call on the data:
- *
- * - `not-done`: nothing was changed, and a retry may succeed (example: no server was reachable)
- * - `refused`:  nothing was changed, and a server would refuse a retry too (example: the key is too long)
- * - `done`:     the servers ran the call, and its result is the error `code` (example: `ErrNotNumber`); do not retry
- * - `unknown`:  the change may have been made, or may still be made
- */
-type Outcome = "not-done" | "refused" | "done" | "unknown";
-/** The code of a KVError. It may be any string, because later versions add codes. */
-type KVErrorCode = Exclude<Status, "OK"> | "Deadline" | "Aborted" | "Closed" | "Unreachable" | "TwoClusters" | "ErrStale" | "NotText" | "NotJson" | "NotValid" | "Locked" | "LockLost" | "LeaseLost" | "Released" | "Damaged" | (string & {});
-/** One reason why a schema has refused a value. `path` leads to the field, and is empty for the whole value. */
-interface ValueIssue {
-    readonly message: string;
-    readonly path: readonly PropertyKey[];
-}
-/**
- * A call failed. `outcome` says whether the call may have changed anything. `code` names the reason:
- *
- * - a status of the servers, for example `ErrTooLarge` (wire/result-status.ts lists them)
- * - `Deadline`: the time limit of the call has passed
- * - `Aborted`: the signal of the call was aborted
- * - `Closed`: the client was closed
- * - `Unreachable`: no server answered a stale read, or with `failFast` nothing listens on any port
- * - `TwoClusters`: the addresses of the client lead to two clusters, and it does not choose between them
- * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
- * - `NotText`: `modify` or `update` found a value that is not UTF-8 text; use `updateBytes` instead
- * - `NotJson`: `getJson` or a collection found a value that is not JSON
- * - `NotValid`: a value does not match the schema of its collection; `issues` says where and why
- * - `Locked`: another client still held the lock after `waitMs`
- * - `LockLost`: the lock passed as `whileHeld` is not held any more, or that of `withLock` was lost while its function ran
- * - `LeaseLost`, `Released`: the abort reason of the signals `lease.lost` and `lock.signal`; `Released` is also the
- *   error of updating a released registration
- * - `Damaged`: the checksum of a snapshot is wrong
- */
-declare class KVError extends Error {
-    readonly name = "KVError";
-    readonly outcome: Outcome;
-    readonly code: KVErrorCode;
-    /** If the call was about one key: that key as text, with the prefix of its namespace or collection. */
-    readonly key?: string;
-    /** Only with the code `NotValid`. */
-    readonly issues?: readonly ValueIssue[];
-    /** Only with the code `ErrCompacted`: the oldest revision that can still be read. */
-    readonly oldestRevision?: number;
-    /** Only with the code `ErrResultGone`: the revision of the database after the call. */
-    readonly revision?: number;
-    /** Only with the code `ErrResultGone`: whether the conditions were true. */
-    readonly isTrue?: boolean;
-    constructor(outcome: Outcome, code: KVErrorCode, message: string, oldestRevision?: number);
-}
 
 /** A change of a key. Several watches of one client may get the same object, so an application must not change its bytes. */
 declare class WatchEvent {
@@ -1589,9 +1613,8 @@ interface SchemaIssue {
 
 interface ReplaceOption {
     /**
-     * Says that the value is no output of the schema, and replaces the stored one. Without this option, a put of a key that
-     * was read is refused if writing the output back would apply a transform twice, or change or drop a stored field.
-     * So is a put that moves such an output to another key in a transaction.
+     * Says that the value is no output of the schema, and replaces the stored one, with its unknown fields. Without this
+     * option, a put of a key that was read changes only what the program has changed, or is refused.
      */
     readonly replace?: boolean | undefined;
 }
@@ -1698,9 +1721,14 @@ declare class Collection<Value = unknown, Input = Value> {
     putIfAbsent(key: CollectionKey, value: Input, options?: PutOptions): Promise<boolean>;
     /**
      * Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. With a schema, it
-     * reads the key first, and rejects with TypeError where a put of a transaction would throw. Prefer `modify`.
+     * reads the key first, and then writes as a put of a transaction does. Later writes of the client wait for that read.
      */
     putIfRevision(key: CollectionKey, value: Input, revision: number, options?: PutOptions & ReplaceOption): Promise<boolean>;
+    /**
+     * Adds `by` to a counter, whose JSON is a whole number, and resolves with the sum. See `KVClient.increment`. The servers
+     * do not know the schema, so give its limits as `min` and `max`. Rejects with TypeError if the schema takes no number.
+     */
+    increment(key: CollectionKey, by?: bigint | number, options?: IncrementOptions): Promise<bigint>;
     /**
      * Atomically replaces a value with `next(value)`, and never deletes the key: if `next` returns undefined, nothing is
      * written. Resolves with the entry as it is afterwards, or with undefined if the key does not exist. `next` gets undefined
@@ -1787,33 +1815,33 @@ interface Comparable<Operand> {
  */
 declare const compare: {
     /** True if the key does not exist, or if the range has no key. */
-    readonly missing: (keys: GivenBytes | GivenRange) => Comparison;
+    readonly missing: (keys: GivenKey | CollectionRange) => Comparison;
     /** True if the key exists, or if the range has a key. */
-    readonly exists: (keys: GivenBytes | GivenRange) => Comparison;
+    readonly exists: (keys: GivenKey | CollectionRange) => Comparison;
     /**
      * Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. `isLess` and `isGreater` throw TypeError for
      * an operand that looks like a number: use `numberOf` or `bytesOf`.
      */
-    readonly valueOf: (keys: GivenBytes | GivenRange) => Comparable<GivenBytes>;
+    readonly valueOf: (keys: GivenKey | CollectionRange) => Comparable<GivenBytes>;
     /** Compares a key's value byte by byte, so "5" is greater than "10". */
-    readonly bytesOf: (keys: GivenBytes | GivenRange) => Comparable<GivenBytes>;
+    readonly bytesOf: (keys: GivenKey | CollectionRange) => Comparable<GivenBytes>;
     /**
      * Compares a key's value as a signed 64-bit integer in decimal text, as in `compare.numberOf("stock").isGreater(10)`. For
      * any other value, the whole transaction fails with the code `ErrNotNumber`.
      */
-    readonly numberOf: (keys: GivenBytes | GivenRange) => Comparable<bigint | number>;
+    readonly numberOf: (keys: GivenKey | CollectionRange) => Comparable<bigint | number>;
     /** Compares the number of keys in a range, as in `compare.keysOf({ prefix: "slots/" }).isLess(3)`. */
-    readonly keysOf: (range: GivenRange) => Comparable<number>;
+    readonly keysOf: (range: CollectionRange) => Comparable<number>;
     /** Compares the revision at which the key was created. */
-    readonly createdOf: (keys: GivenBytes | GivenRange) => Comparable<number>;
+    readonly createdOf: (keys: GivenKey | CollectionRange) => Comparable<number>;
     /** Compares the revision at which the key was last changed. */
-    readonly modifiedOf: (keys: GivenBytes | GivenRange) => Comparable<number>;
+    readonly modifiedOf: (keys: GivenKey | CollectionRange) => Comparable<number>;
     /** Compares a key's number of versions, which is the number of writes to the key since it was created. */
-    readonly versionOf: (keys: GivenBytes | GivenRange) => Comparable<number>;
+    readonly versionOf: (keys: GivenKey | CollectionRange) => Comparable<number>;
     /** Does the same as `versionOf`, but throws TypeError where it could be mistaken for `keysOf`. */
-    readonly countOf: (keys: GivenBytes | GivenRange) => Comparable<number>;
+    readonly countOf: (keys: GivenKey | CollectionRange) => Comparable<number>;
     /** Compares the id of the key's lease: 16 hexadecimal digits, or 0 for a key without a lease. */
-    readonly leaseOf: (keys: GivenBytes | GivenRange) => Comparable<string | 0>;
+    readonly leaseOf: (keys: GivenKey | CollectionRange) => Comparable<string | 0>;
 };
 
 /** One read or write in a transaction. Create it with `operations`, for example `operations.get("a")`. */
@@ -1994,7 +2022,7 @@ declare class KeyClient {
      * @example
      * const seat = await client.increment("seats/taken", 1, { max: 20 });
      */
-    increment(key: GivenBytes, by?: bigint | number, options?: IncrementOptions): Promise<bigint>;
+    increment(key: GivenKey, by?: bigint | number, options?: IncrementOptions): Promise<bigint>;
     /**
      * Puts and deletes several keys atomically: other clients see all changes or none. Resolves with the revision of the
      * changes. If a key appears more than once, its last change wins. At most 10,000 changes are possible. A put without
@@ -2201,6 +2229,13 @@ declare class TransactionScan<Row> implements AsyncIterable<Row> {
     [Symbol.asyncIterator](): AsyncIterator<Row, undefined>;
 }
 
+/** The options of a scan within a transaction. */
+type TransactionScanOptions = GivenRange & Pick<ScanOptions, "after" | "reverse" | "limit" | "keysOnly">;
+/** The options of `tx.rename`. */
+interface TransactionRenameOptions extends Omit<ModifiedLifetime, "ttlMsIfNew"> {
+    readonly overwrite?: boolean;
+}
+
 /**
  * A collection within a transaction. Reads reject, and `put` throws, with the code `NotValid` for a value that fails the
  * schema. See `ActiveTransaction` for the rules of reads and writes.
@@ -2223,19 +2258,19 @@ declare class TransactionCollection<Value = unknown, Input = Value> {
      */
     modify(key: CollectionKey, next: Modifier<Input>, options?: ModifiedLifetime): Promise<CollectionEntry<Value> | undefined>;
     /**
-     * Sets the value of a key. To change a value that exists, prefer `modify`. After a read of the key, this throws TypeError
-     * if writing back what was read would apply a transform twice, or drop a stored field, a TTL or a lease. It also
-     * throws if it would move such an output from another key.
+     * Sets the value of a key. After a read of the key, it changes only what the function has changed. It throws TypeError
+     * where that could lose data, as with a transform that would run twice, or with a TTL or a lease that it would drop.
      */
     put(key: CollectionKey, value: Input, options?: GivenLifetime & ReplaceOption): void;
+    /** Adds `by` to a counter, without reading it. See `ActiveTransaction.increment` and `Collection.increment`. */
+    increment(key: CollectionKey, by?: bigint | number, options?: CounterOptions): void;
+    /** Moves a key within the collection, also one with an invalid value. See `ActiveTransaction.rename`. */
+    rename(from: CollectionKey, to: CollectionKey, options?: TransactionRenameOptions): Promise<boolean>;
     /** Removes a key, also one with an invalid value. */
     delete(key: CollectionKey, noOptions?: undefined): void;
     /** Deletes the keys of a range. `{prefix: ""}` is the whole collection. */
     deleteRange(range: CollectionRange, noOptions?: undefined): void;
 }
-
-/** The options of a scan within a transaction. */
-type TransactionScanOptions = GivenRange & Pick<ScanOptions, "after" | "reverse" | "limit" | "keysOnly">;
 
 /**
  * The `tx` that the function of `transact` gets. All its reads see one revision of the database, and the writes that the
@@ -2252,7 +2287,7 @@ declare class ActiveTransaction {
      */
     collection<Value, Input>(collection: Collection<Value, Input>): TransactionCollection<Value, Input>;
     /** Returns the keys that begin with `prefix`, as a part of this transaction. */
-    namespace(prefix: GivenBytes, options?: PrefixOptions): ActiveTransaction;
+    namespace(prefix: GivenKey, options?: PrefixOptions): ActiveTransaction;
     /** Returns the value of a key as text, or undefined when the key does not exist. */
     get(key: GivenBytes, noOptions?: undefined): Promise<string | undefined>;
     /** Returns the value of a key as bytes, or undefined when the key does not exist. */
@@ -2286,6 +2321,17 @@ declare class ActiveTransaction {
     put(key: GivenBytes, value: GivenBytes, options?: GivenLifetime): void;
     /** Does the same as `put` with the JSON text of `value`. Throws TypeError if JSON cannot hold the value. */
     putJson(key: GivenBytes, value: unknown, options?: GivenLifetime): void;
+    /**
+     * Adds `by` to a counter, as `increment` of the client does. It reads nothing, and so causes no conflict. If the sum is
+     * beyond a bound at the commit, nothing is written, and `transact` rejects with `ErrOutOfBounds`. A later read of the key
+     * sees the sum, and can conflict as any read does.
+     */
+    increment(key: GivenKey, by?: bigint | number, options?: CounterOptions): void;
+    /**
+     * Moves a key with its stored text, its TTL and its lease, as `rename` of the client does. It reads both keys, so await
+     * the result. That is false if `from` is missing, or if `to` exists and `overwrite` is not true.
+     */
+    rename(from: GivenBytes, to: GivenBytes, options?: TransactionRenameOptions): Promise<boolean>;
     /** Removes a key if it exists. */
     delete(key: GivenBytes, noOptions?: undefined): void;
     /** Deletes the keys that the range has at the commit, at most 10,000. It reads nothing, and so causes no conflict. */
@@ -2327,7 +2373,7 @@ interface KeySpace extends Pick<Namespace, keyof Namespace> {
 declare class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> {
     #private;
     /** Returns a namespace within this one. */
-    namespace(prefix: GivenBytes, options?: PrefixOptions): Namespace;
+    namespace(prefix: GivenKey, options?: PrefixOptions): Namespace;
     collection<Value = unknown, Input = Value>(prefix: CollectionKey, schema?: StandardSchema<Input, Value> | PrefixOptions, options?: PrefixOptions): Collection<Value, Input>;
     get(key: GivenBytes, options?: ReadOptions): Promise<string | undefined>;
     getBytes(key: GivenBytes, options?: ReadOptions): Promise<Bytes | undefined>;
@@ -2341,7 +2387,7 @@ declare class Namespace implements Omit<KeyClient, "compact" | "revisionBefore">
     putIfAbsent(key: GivenBytes, value: GivenBytes, options?: PutOptions): Promise<boolean>;
     compareAndSet(key: GivenBytes, expected: GivenBytes | undefined, value: GivenBytes, options?: PutOptions): Promise<boolean>;
     putIfRevision(key: GivenBytes, value: GivenBytes, revision: number, options?: PutOptions): Promise<boolean>;
-    increment(key: GivenBytes, by?: bigint | number, options?: IncrementOptions): Promise<bigint>;
+    increment(key: GivenKey, by?: bigint | number, options?: IncrementOptions): Promise<bigint>;
     rename(from: GivenBytes, to: GivenBytes, options?: RenameOptions): Promise<boolean>;
     modify(key: GivenBytes, next: Modifier<string>, options?: ModifyOptions): Promise<CollectionEntry<string> | undefined>;
     update(key: GivenBytes, next: NextValue, options?: ModifyOptions): Promise<number>;
@@ -2609,12 +2655,13 @@ declare class KVClient extends KeyClient implements KeySpace {
     get clusterId(): string | undefined;
     /**
      * Returns a view of the keys that begin with `prefix`. It shares this client's connections, and ends with it. Throws
-     * TypeError if the prefix ends in a letter or a digit, unless `openPrefix` allows that.
+     * TypeError if the prefix ends in a letter or a digit, unless `openPrefix` allows that. The array `["a", 1]` is the prefix
+     * of all arrays that begin with these parts.
      *
      * @example
      * await client.namespace("app/").put("a", "1"); // writes app/a
      */
-    namespace(prefix: GivenBytes, options?: PrefixOptions): Namespace;
+    namespace(prefix: GivenKey, options?: PrefixOptions): Namespace;
     /**
      * Returns the keys that begin with `prefix` as a collection of JSON values. `schema` is any synchronous Standard Schema,
      * as of Zod, Valibot or ArkType. It gives the type, and validates each read and write. Without it, values are only parsed.
@@ -2904,32 +2951,32 @@ interface Previous {
 }
 /**
  * Makes the operations of a transaction, for example `operations.put("a", "1")`. They run in order, and each one sees the
- * effects of the earlier ones.
+ * effects of the earlier ones. A key, a prefix or a bound may be an array.
  */
 declare const operations: {
     /** Reads a key. The result is its record, or undefined when the key does not exist. */
-    readonly get: (key: GivenBytes) => Operation<FoundRecord | undefined>;
+    readonly get: (key: GivenKey) => Operation<FoundRecord | undefined>;
     /**
      * Reads the keys of a range. `after` continues after the last key of a page. With `keysOnly`, it reads no values, and the
      * records have only a key.
      */
-    readonly range: (range: GivenRange & {
-        readonly after?: GivenBytes | undefined;
+    readonly range: (range: CollectionRange & {
+        readonly after?: GivenKey | undefined;
         readonly limit?: number;
         readonly keysOnly?: boolean;
     }) => Operation<FoundRange>;
     /** Counts the keys of a range. */
-    readonly count: (range: GivenRange) => Operation<number>;
+    readonly count: (range: CollectionRange) => Operation<number>;
     readonly put: typeof put;
     /**
      * Writes the present value of a key again, so that the key gets a new revision. As with `put`, the key loses its TTL
      * and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
      */
-    readonly touch: (key: GivenBytes, lifetime?: GivenLifetime) => Operation<undefined>;
+    readonly touch: (key: GivenKey, lifetime?: GivenLifetime) => Operation<undefined>;
     /** Sets a key's TTL in ms, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
-    readonly expire: (key: GivenBytes, ttlMs: number) => Operation<undefined>;
+    readonly expire: (key: GivenKey, ttlMs: number) => Operation<undefined>;
     /** Removes a key's TTL, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
-    readonly persist: (key: GivenBytes) => Operation<undefined>;
+    readonly persist: (key: GivenKey) => Operation<undefined>;
     readonly delete: typeof deleteKey;
     readonly deleteRange: typeof deleteRange;
     /**
@@ -2937,7 +2984,7 @@ declare const operations: {
      * the sum. The whole transaction fails with the code `ErrOutOfBounds` if the sum would be below `min` or above `max`,
      * with `ErrNotNumber` if the value is not a number, and with `ErrOverflow` if the sum does not fit.
      */
-    readonly add: (key: GivenBytes, by?: bigint | number, bounds?: CounterBounds) => Operation<bigint>;
+    readonly add: (key: GivenKey, by?: bigint | number, bounds?: CounterBounds) => Operation<bigint>;
     /**
      * Runs a transaction inside another one. Make the inner one with `client.transaction()`, and do not await it. The inner
      * conditions are tested against the state from before the outer transaction, so they do not see its changes.
@@ -2945,14 +2992,14 @@ declare const operations: {
     readonly transaction: <Result>(inner: ReadyTransaction<Result>) => Operation<Result>;
 };
 /** Sets the value of a key. With `returnsPrevious`, the result is the record that the key had before. */
-declare function put(key: GivenBytes, value: GivenBytes, options: Previous & GivenLifetime): Operation<FoundRecord | undefined>;
-declare function put(key: GivenBytes, value: GivenBytes, options?: GivenLifetime): Operation<undefined>;
+declare function put(key: GivenKey, value: GivenBytes, options: Previous & GivenLifetime): Operation<FoundRecord | undefined>;
+declare function put(key: GivenKey, value: GivenBytes, options?: GivenLifetime): Operation<undefined>;
 /** Deletes a key. The result is whether the key existed or, with `returnsPrevious`, the deleted record. */
-declare function deleteKey(key: GivenBytes): Operation<boolean>;
-declare function deleteKey(key: GivenBytes, options: Previous): Operation<FoundRecord | undefined>;
+declare function deleteKey(key: GivenKey): Operation<boolean>;
+declare function deleteKey(key: GivenKey, options: Previous): Operation<FoundRecord | undefined>;
 /** Deletes the keys of a range. The result is the number of deleted keys, or with `returnsPrevious`, their records. */
-declare function deleteRange(range: GivenRange): Operation<number>;
-declare function deleteRange(range: GivenRange, options: Previous): Operation<readonly ScannedRecord[]>;
+declare function deleteRange(range: CollectionRange): Operation<number>;
+declare function deleteRange(range: CollectionRange, options: Previous): Operation<readonly ScannedRecord[]>;
 
 /**
  * The client library, importable as `kvraft-client` and as `kvraft`.
@@ -3005,7 +3052,9 @@ export {
     type WatchEvent,
     clientEndsOf,
     compare,
+    decodeKey,
     deleteKey$1 as deleteKey,
+    encodeKey,
     getClientEnds,
     makeKVClient,
     makeKVClientFromEnv,
@@ -3039,6 +3088,7 @@ export {
     type ConnectionEvent,
     type CountOptions,
     type CountedMember,
+    type CounterOptions,
     type DeleteRangeOptions,
     type DetachOptions,
     type DifferingKey,
@@ -3049,6 +3099,7 @@ export {
     type FoundRange,
     type FoundRecord,
     type GivenBytes,
+    type GivenKey,
     type GivenLease,
     type GivenLifetime,
     type GivenRange,
@@ -3112,6 +3163,7 @@ export {
     type TracedCall,
     type TransactFunction,
     type TransactOptions,
+    type TransactionRenameOptions,
     type TransactionScanOptions,
     type Trouble,
     type UpgradeMember,

@@ -1,11 +1,12 @@
 import { checkTtl, type GivenLifetime, lifetimeOf, type PutLifetime } from "./given-lifetime.ts";
 
 /**
- * The lifetime in `modify` and `update`. Without these options, the key keeps its TTL and its lease. `ttlMs` and `expires`
- * are refused for a key that has a TTL, because they could mean either of the two options below. `lease` is refused
+ * The lifetime in `modify` and `update`. Without these options, the key keeps its TTL and its lease. `lease` is refused
  * for a key with another lease, and for a key with a TTL unless an option says what becomes of that TTL.
  */
-export interface ModifiedLifetime extends GivenLifetime {
+export interface ModifiedLifetime extends Omit<GivenLifetime, "ttlMs"> {
+  /** A number is refused, because it could mean either `ttlMsIfNew` or `renewTtlMs`. */
+  readonly ttlMs?: "keep" | "none" | undefined;
   /** The TTL of the key if this call creates it, in ms. */
   readonly ttlMsIfNew?: number | undefined;
   /** The TTL of the key after this call, in ms, whatever it was before. */
@@ -15,7 +16,7 @@ export interface ModifiedLifetime extends GivenLifetime {
 /** Gets the present lifetime of a key, or undefined for a missing key, and returns that for the put. */
 export type NextLifetime = (present: PutLifetime | undefined) => PutLifetime;
 
-/** Throws TypeError for an invalid option, and so does the result for an ambiguous one. `action` follows "Cannot". */
+/** Throws TypeError for an invalid option, and so does the result for an ambiguous lease. `action` follows "Cannot". */
 export function nextLifetimeOf(action: string, given: ModifiedLifetime): NextLifetime {
   const names = (["ttlMs", "expires", "ttlMsIfNew", "renewTtlMs"] as const).filter(
     (name) => given[name] !== undefined,
@@ -24,22 +25,21 @@ export function nextLifetimeOf(action: string, given: ModifiedLifetime): NextLif
     throw new TypeError(`Cannot use ${names.join(" and ")} together: give only one of them`);
   const asked = lifetimeOf(given);
   const { ttlMs, expires, ttlMsIfNew, renewTtlMs } = given;
+  if (typeof ttlMs === "number") {
+    const toKeep =
+      action === "rename" ? "leave it out to keep the TTL" : "use ttlMsIfNew to set it only for a new key";
+    throw new TypeError(
+      `Cannot ${action} with a number in ttlMs, because the key may have a TTL already: ` +
+        `use renewTtlMs to set the TTL each time, or ${toKeep}`,
+    );
+  }
   if (ttlMsIfNew !== undefined) checkTtl(ttlMsIfNew, "ttlMsIfNew");
   if (renewTtlMs !== undefined) checkTtl(renewTtlMs, "renewTtlMs");
 
   const expiryOf = (present: PutLifetime | undefined): PutLifetime["expiry"] => {
-    const own = present?.expiry;
     if (renewTtlMs !== undefined) return { ttlMs: renewTtlMs };
     if (ttlMsIfNew !== undefined && present === undefined) return { ttlMs: ttlMsIfNew };
-    if (ttlMs === "none") return undefined;
-    if (typeof asked.expiry !== "object") return own;
-    if (own === undefined || (typeof own === "object" && "atMs" in own && own.atMs === expires))
-      return asked.expiry;
-    const toKeep = action === "rename" ? `leave out ${names[0]}` : "use ttlMsIfNew";
-    throw new TypeError(
-      `Cannot ${action} with ${names[0]}: the key has a TTL already; ` +
-        `${toKeep} to keep that TTL, or use renewTtlMs to replace it`,
-    );
+    return ttlMs === "none" || expires !== undefined ? asked.expiry : present?.expiry;
   };
   const leaseOf = (present: PutLifetime | undefined): PutLifetime["lease"] => {
     const own = present?.lease;

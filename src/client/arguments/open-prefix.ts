@@ -1,4 +1,5 @@
 import { fromUtf8Strict } from "../../lib/bytes.ts";
+import { type GivenKey, givenPrefixOf } from "../collection/array-key.ts";
 import type { GivenBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
 import { keyOf } from "./given-range.ts";
@@ -19,6 +20,13 @@ export function checkPrefix(prefix: GivenBytes, options: PrefixOptions | undefin
     `Cannot use the prefix ${shown(text)}: it ends in a letter or a digit, so it also covers keys such as ` +
       `${shown(`${text}0/a`)}; for new data, use ${shown(`${text}/`)}, or give {openPrefix: true} to keep this prefix`,
   );
+}
+
+/** Like `checkPrefix`, for the prefix of a namespace, which may be an array. */
+export function checkedPrefix(given: GivenKey, options: PrefixOptions): GivenBytes {
+  const prefix = givenPrefixOf(given);
+  checkPrefix(prefix, options);
+  return prefix;
 }
 
 /** Binary prefixes have a fixed length, and need no separator. */

@@ -38,13 +38,18 @@ const lifetime = [
   trap(ttlNames, ["ttlMs", "expires"], "use ttlMs, in milliseconds, or expires, in milliseconds since 1970"),
   trap(/^(leaseid|ignorelease)$/, ["lease"], "use lease"),
 ];
+/** For the calls that keep a key's TTL, and so refuse a number in `ttlMs`. */
+const keptLifetime = lifetime.map((each) => ({
+  ...each,
+  advice: each.advice.replace("ttlMs,", "renewTtlMs,"),
+}));
 const modifiedLifetime = [
   trap(
     /^(renew|refresh|touch)|ifnew$/,
     ["ttlMsIfNew", "renewTtlMs"],
     "use ttlMsIfNew or renewTtlMs, in milliseconds",
   ),
-  ...lifetime,
+  ...keptLifetime,
 ];
 const conditionAdvice = "use putIfAbsent, compareAndSet, putIfRevision, or a transaction with if";
 const conditions = [
@@ -183,7 +188,7 @@ export const optionsOf = {
   rename: knows(
     [...write, ...lives, "renewTtlMs", "overwrite"],
     trap(/^(force|replace)$/, ["overwrite"], "use overwrite"),
-    ...lifetime,
+    ...keptLifetime,
     ...conditions,
   ),
   write: knows(write, ...conditions),
@@ -252,6 +257,19 @@ export const optionsOf = {
   transactPut: knows(lives, ...lifetime, ...inTransaction),
   transactJsonPut: knows([...lives, "replace"], ...lifetime, ...inTransaction),
   transactModify: knows(modifiedLives, ...modifiedLifetime, ...inTransaction),
+  transactIncrement: knows(
+    ["min", "max", "ttlMs"],
+    counterBounds,
+    ttl,
+    trap(/^lease(id)?$/, [], "a counter in a transaction takes only ttlMs"),
+    ...inTransaction,
+  ),
+  transactRename: knows(
+    [...lives, "renewTtlMs", "overwrite"],
+    trap(/^(force|replace)$/, ["overwrite"], "use overwrite"),
+    ...keptLifetime,
+    ...inTransaction,
+  ),
   transactDelete: knows([], ...inTransaction, oneKey),
   transactDeleteRange: knows([], ...inTransaction, noLimit, rangeComesFirst),
   batchPut: { ...knows(["type", "key", "value", ...lives], ...lifetime, ...conditions), isData: true },

@@ -1,6 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { printableQuote } from "../../rpc/printable.ts";
+import type { CounterBounds } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { withStoredDigits } from "../json-digits.ts";
 import { type Json, jsonOf, jsonTextOf, parseJson } from "../json-values.ts";
@@ -9,15 +10,15 @@ import type { ScanOptions } from "../reads/range-reads.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { checkNext } from "../writes/read-then-write.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
-import { type StandardSchema, validated } from "./schema.ts";
+import { mergedValueOf } from "./merged-value.ts";
+import { resultOf, type StandardSchema, validated } from "./schema.ts";
 import { showsAllFields, withoutStrippedFields } from "./stripped-fields.ts";
 import { lossOfWriteBack } from "./write-back.ts";
 
 export interface ReplaceOption {
   /**
-   * Says that the value is no output of the schema, and replaces the stored one. Without this option, a put of a key that
-   * was read is refused if writing the output back would apply a transform twice, or change or drop a stored field.
-   * So is a put that moves such an output to another key in a transaction.
+   * Says that the value is no output of the schema, and replaces the stored one, with its unknown fields. Without this
+   * option, a put of a key that was read changes only what the program has changed, or is refused.
    */
   readonly replace?: boolean | undefined;
 }
@@ -28,7 +29,11 @@ export interface PriorRead {
   readonly stored: string | undefined;
   /** Whether the caller has got the schema's output for that value. */
   readonly hasSeenOutput?: boolean | undefined;
+  /** Whether the key still has `stored`, or a value that was derived from it. */
+  readonly mayMerge?: boolean | undefined;
   readonly replace?: boolean | undefined;
+  /** Whether the transaction has read an unknown field with this name and value. */
+  readonly hasReadField?: ((field: string) => boolean) | undefined;
   /** The numbers of other keys that have lost digits. */
   readonly roundedNumbers?: ReadonlySet<number> | undefined;
 }
@@ -38,6 +43,7 @@ export class CollectionCodec<Value, Input> {
   readonly #schema: StandardSchema<Input, Value> | undefined;
   /** With the prefix of the namespace, as errors name a key. */
   readonly #wholePrefix: string;
+  #takesNumbers = false;
 
   constructor(schema: StandardSchema<Input, Value> | undefined, wholePrefix: string) {
     this.#schema = schema;
@@ -67,10 +73,18 @@ export class CollectionCodec<Value, Input> {
       const input: Json = JSON.parse(json);
       const output: unknown = validated(schema, input, action, this.#wholePrefix + key);
       const kept = read?.replace === true ? undefined : read?.stored;
-      if (kept !== undefined && read?.hasSeenOutput) this.#checkWriteBack(schema, key, kept, json);
+      const loss =
+        kept !== undefined && read?.hasSeenOutput ? lossOfWriteBack(schema, kept, json) : undefined;
       // A schema may strip the fields of its input in place.
-      if (!showsAllFields(output === input ? JSON.parse(json) : input, output))
-        text = withoutStrippedFields(schema, json, kept);
+      if (!showsAllFields(output === input ? JSON.parse(json) : input, output)) {
+        const old = loss === undefined ? kept : undefined;
+        text = withoutStrippedFields(schema, this.#wholePrefix + key, json, old, read?.hasReadField);
+      }
+      if (loss !== undefined) {
+        const merged = read?.mayMerge ? mergedValueOf(schema, kept!, text) : { loss };
+        if ("loss" in merged) throw this.#refusal(key, merged.loss);
+        text = merged.text;
+      }
     }
     return read ? withStoredDigits(this.#wholePrefix + key, text, read.stored, read.roundedNumbers) : text;
   }
@@ -80,7 +94,7 @@ export class CollectionCodec<Value, Input> {
     action: "modify" | "update",
     key: string,
     next: (value: Input | undefined) => Input | Other | Promise<Input | Other>,
-    roundedNumbersFor?: (json: string) => ReadonlySet<number> | undefined,
+    otherReadsFor?: (json: string) => Omit<PriorRead, "stored">,
   ): (bytes: Bytes | undefined) => Promise<string | Other> {
     checkNext(action, next);
     return async (bytes) => {
@@ -93,7 +107,7 @@ export class CollectionCodec<Value, Input> {
       const json = jsonOf(value);
       return this.encode(action, key, json, {
         stored: bytes && jsonTextOf(bytes),
-        roundedNumbers: roundedNumbersFor?.(json),
+        ...otherReadsFor?.(json),
       });
     };
   }
@@ -112,13 +126,25 @@ export class CollectionCodec<Value, Input> {
       : validated(this.#schema, value, action, this.#wholePrefix + key);
   }
 
-  #checkWriteBack(schema: StandardSchema, key: string, stored: string, written: string): void {
-    const loss = lossOfWriteBack(schema, stored, written);
-    if (loss === undefined) return;
+  /** Throws TypeError if the schema accepts none of the numbers that the call makes likely. */
+  checkCounter(key: string, by: bigint | number, bounds: CounterBounds): void {
+    const schema = this.#schema;
+    if (schema === undefined || this.#takesNumbers) return;
+    this.#takesNumbers = [by, 0, 1, bounds?.min, bounds?.max].some(
+      (sum) => sum !== undefined && !resultOf(schema, Number(sum)).issues,
+    );
+    if (this.#takesNumbers) return;
+    throw new TypeError(
+      `Cannot increment ${shown(this.#wholePrefix + key)}: a counter is a whole number, which the collection's schema ` +
+        "refuses; keep counters in a collection of numbers, and give its limits as min and max",
+    );
+  }
+
+  #refusal(key: string, loss: string): TypeError {
     const text =
       `Cannot put ${shown(this.#wholePrefix + key)} after reading it: writing back what was read would ${loss}; ` +
       "use modify, whose function gets the stored value, or give {replace: true} to replace that value";
-    throw new TypeError(printableQuote(text));
+    return new TypeError(printableQuote(text));
   }
 }
 

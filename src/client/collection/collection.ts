@@ -7,8 +7,10 @@ import type { PrefixOptions } from "../arguments/open-prefix.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import {
   type CallContext,
+  type IncrementOptions,
   type ModifyOptions,
   type PutOptions,
+  reservedOption,
   timeoutOf,
   type WriteOptions,
 } from "../call-options.ts";
@@ -29,11 +31,11 @@ import type { deleteKey, Modifier } from "../writes/read-then-write.ts";
 import {
   type CollectionKey,
   type CollectionRange,
-  encodeKey,
   encodeKeys,
   encodePrefix,
   encodeRangeKeys,
   type InCollection,
+  keyTextOf,
 } from "./array-key.ts";
 import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
 import { CollectionCodec, checkReadsValues, type PriorRead, type ReplaceOption } from "./collection-codec.ts";
@@ -109,7 +111,7 @@ export class Collection<Value = unknown, Input = Value> {
   /** Returns the value of a key, or undefined when the key does not exist. */
   async get(key: CollectionKey, options: ReadOptions = {}): Promise<Value | undefined> {
     try {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       const bytes = await this.#parent.getBytes(this.#key(own), options);
       return bytes && this.#codec.decode("get", own, bytes);
     } catch (error) {
@@ -120,7 +122,7 @@ export class Collection<Value = unknown, Input = Value> {
   /** Like `get`, with the revision of the key's last change, which `putIfRevision` takes. */
   getEntry(key: CollectionKey, options: ReadOptions = {}): Promise<CollectionEntry<Value> | undefined> {
     return awaited(async () => {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       const record = await this.#parent.getRecord(this.#key(own), options);
       return (
         record && { key: own, value: this.#codec.decode("get", own, record.value), revision: record.modified }
@@ -143,7 +145,7 @@ export class Collection<Value = unknown, Input = Value> {
   /** Sets the value of a key, and resolves with the revision of the write. */
   put(key: CollectionKey, value: Input, options: PutOptions & ReplaceOption = {}): Promise<number> {
     return awaited(() => {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       return this.#parent.put(
         this.#key(own),
         this.#codec.encode("put", own, jsonOf(value)),
@@ -155,14 +157,14 @@ export class Collection<Value = unknown, Input = Value> {
   /** Creates a key only if it does not exist yet, and resolves with whether it did so. */
   putIfAbsent(key: CollectionKey, value: Input, options: PutOptions = {}): Promise<boolean> {
     return awaited(() => {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       return this.#parent.putIfAbsent(this.#key(own), this.#codec.encode("put", own, jsonOf(value)), options);
     });
   }
 
   /**
    * Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. With a schema, it
-   * reads the key first, and rejects with TypeError where a put of a transaction would throw. Prefer `modify`.
+   * reads the key first, and then writes as a put of a transaction does. Later writes of the client wait for that read.
    */
   putIfRevision(
     key: CollectionKey,
@@ -171,22 +173,41 @@ export class Collection<Value = unknown, Input = Value> {
     options: PutOptions & ReplaceOption = {},
   ): Promise<boolean> {
     return awaited(async () => {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       checkOptions("put", options, optionsOf.collectionPut);
-      const { scope, timeoutMs } = this.#parts.context;
+      const { scope, timeoutMs, writes } = this.#parts.context;
       const json = jsonOf(value);
-      let [read, rest]: [PriorRead | undefined, PutOptions] = [undefined, withoutReplace(options)];
-      if (revision > 0 && (this.#codec.hasSchema || mayHaveLongNumber(json))) {
-        const deadlineMs = scope.clock.monotonicMs() + timeoutOf(options, timeoutMs);
-        read = await this.#priorRead(own, revision, options);
-        rest = { ...rest, timeoutMs: Math.max(1, deadlineMs - scope.clock.monotonicMs()) };
+      const write = (read: PriorRead | undefined, rest: PutOptions): Promise<boolean> =>
+        this.#parent.putIfRevision(
+          this.#key(own),
+          this.#codec.encode("put", own, json, read),
+          revision,
+          rest,
+        );
+      if (!(revision > 0 && (this.#codec.hasSchema || mayHaveLongNumber(json))))
+        return write(undefined, withoutReplace(options));
+      const deadlineMs = scope.clock.monotonicMs() + timeoutOf(options, timeoutMs);
+      // Writes are applied in the order of the calls, so later ones must wait for the read.
+      const reserved = writes.reserve();
+      try {
+        const read = await this.#priorRead(own, revision, options);
+        const restMs = Math.max(1, deadlineMs - scope.clock.monotonicMs());
+        return write(read, { ...withoutReplace(options), timeoutMs: restMs, [reservedOption]: reserved });
+      } finally {
+        writes.release(reserved);
       }
-      return this.#parent.putIfRevision(
-        this.#key(own),
-        this.#codec.encode("put", own, json, read),
-        revision,
-        rest,
-      );
+    });
+  }
+
+  /**
+   * Adds `by` to a counter, whose JSON is a whole number, and resolves with the sum. See `KVClient.increment`. The servers
+   * do not know the schema, so give its limits as `min` and `max`. Rejects with TypeError if the schema takes no number.
+   */
+  increment(key: CollectionKey, by: bigint | number = 1, options: IncrementOptions = {}): Promise<bigint> {
+    return awaited(() => {
+      const own = keyTextOf(key);
+      this.#codec.checkCounter(own, by, options);
+      return this.#parent.increment(this.#key(own), by, options);
     });
   }
 
@@ -207,7 +228,7 @@ export class Collection<Value = unknown, Input = Value> {
     options: ModifyOptions = {},
   ): Promise<CollectionEntry<Value> | undefined> {
     return awaited(async () => {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       const entry = await this.#parent.modifyBytes(
         this.#key(own),
         this.#codec.onJson<undefined>("modify", own, next),
@@ -229,7 +250,7 @@ export class Collection<Value = unknown, Input = Value> {
     options: ModifyOptions = {},
   ): Promise<number> {
     return awaited(() => {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       return this.#parent.updateBytes(
         this.#key(own),
         this.#codec.onJson<typeof deleteKey>("update", own, next),
@@ -240,7 +261,7 @@ export class Collection<Value = unknown, Input = Value> {
 
   /** Removes a key, also one with an invalid value. Resolves with whether it existed. */
   delete(key: CollectionKey, options: WriteOptions = {}): Promise<boolean> {
-    return awaited(() => this.#parent.delete(this.#key(encodeKey(key)), options));
+    return awaited(() => this.#parent.delete(this.#key(keyTextOf(key)), options));
   }
 
   /** Deletes the keys of a range, and resolves with their number. `{prefix: ""}` is the whole collection. */
@@ -292,7 +313,7 @@ export class Collection<Value = unknown, Input = Value> {
   /** Writes a key that exists for as long as this process runs. See `KVClient.register`. */
   register(key: CollectionKey, value: Input, options: RegisterOptions = {}): Promise<Registration<Input>> {
     return awaited(async () => {
-      const own = encodeKey(key);
+      const own = keyTextOf(key);
       const encode = (given: Input): string => this.#codec.encode("register", own, jsonOf(given));
       return (await this.#parent.register(this.#key(own), encode(value), options)).encodedBy(encode);
     });
@@ -315,7 +336,7 @@ export class Collection<Value = unknown, Input = Value> {
     });
     if (record?.modified !== revision) return undefined;
     if (this.#codec.hasSchema) checkStatesLifetime(() => shown(key), lifetimeOf(record), options);
-    return { stored: storedJsonOf(record.value), hasSeenOutput: true, replace };
+    return { stored: storedJsonOf(record.value), hasSeenOutput: true, mayMerge: true, replace };
   }
 }
 

@@ -3,8 +3,12 @@
  * been renamed by a transform, or may count only beside other values. So a field counts as stripped only if the schema does
  * not read it, and gives the same output without it, and with a symbol in it.
  */
+
+import { printableQuote } from "../../rpc/printable.ts";
+import { shown } from "../arguments/given-options.ts";
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import { isSameJson, outputJsonOf } from "./output-json.ts";
+import { declaredNamesOf } from "./declared-names.ts";
+import { canonicalTextOf, isSameJson, outputJsonOf } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
 
 interface Field {
@@ -19,6 +23,8 @@ interface Field {
   readonly parent: Field | undefined;
   /** Whether the output lacks the field. */
   readonly isHidden: boolean;
+  /** Whether the schema reads the field only to copy it. */
+  isCopied?: boolean;
 }
 
 /** Bounds the work for a value with many doubtful fields. The fields that are then untested stay. */
@@ -33,50 +39,81 @@ export function showsAllFields(input: Json, output: unknown): boolean {
   if (Array.isArray(input))
     return input.every((item, at) => showsAllFields(item, Array.isArray(output) ? output[at] : undefined));
   for (const name in input) {
-    const shown = partOf(output as Json, name);
-    if (shown === undefined || !showsAllFields(input[name]!, shown)) return false;
+    const visible = partOf(output as Json, name);
+    if (visible === undefined || !showsAllFields(input[name]!, visible)) return false;
   }
   return true;
 }
 
-/** Returns the name of a field of a valid value that the schema strips. */
-export function strippedFieldOf(schema: StandardSchema, json: string): string | undefined {
-  return strippedFields(schema, json, () => true)[0]?.name;
+/** Returns the fields of a valid value that the schema strips. */
+export function strippedFieldsOf(schema: StandardSchema, json: string): Pick<Field, "name" | "place">[] {
+  return strippedFields(schema, json, () => true);
 }
 
-/** Returns a valid value without the fields that the schema strips, except those that the `stored` value has too. */
+/** Returns the names and values of the fields that the schema hides. Without a schema, those are all fields. */
+export function unknownFieldsOf(schema: StandardSchema | undefined, json: string): string[] {
+  return fieldsOf(schema, json)
+    .filter(({ isHidden }) => isHidden)
+    .map(contentOf);
+}
+
+function contentOf({ name, value }: Field): string {
+  return canonicalTextOf([name, value]);
+}
+
+/**
+ * Returns a valid value without the fields that the schema strips, except those that the caller has read with the same
+ * name and value: in `stored`, or where `hasRead` says so. A stripped field that `stored` has too keeps its stored value.
+ * Inside an array, nothing tells which item had it, so that is a TypeError.
+ */
 export function withoutStrippedFields(
   schema: StandardSchema,
+  key: string,
   json: string,
-  stored: string | undefined,
+  stored?: string,
+  hasRead?: (field: string) => boolean,
 ): string {
   const old = stored === undefined ? [] : fieldsOf(schema, stored);
-  const contentOf = ({ path, value }: Field): string => path + (isContainer(value) ? "" : `=${value}`);
-  const oldContents = new Set(old.map(contentOf));
-  const hiddenPaths = new Set(old.filter(({ isHidden }) => isHidden).map(({ path }) => path));
+  const hidden = old.filter(({ isHidden }) => isHidden);
   // The field of a newer schema may have moved with its object.
-  const hiddenNames = new Set(old.filter(isOutermostHidden).map(({ name }) => name));
-  const isOld = (field: Field): boolean =>
-    hiddenPaths.has(field.path) || hiddenNames.has(field.name) || oldContents.has(contentOf(field));
-  const stripped = strippedFields(schema, json, (field) => !isOld(field));
-  return stripped.length === 0 ? json : JSON.stringify(changed(JSON.parse(json), placesOf(stripped)));
-}
-
-function isOutermostHidden({ isHidden, parent }: Field): boolean {
-  return isHidden && !parent?.isHidden;
+  const moved = new Set(hidden.map(contentOf));
+  const leafOf = ({ path, value }: Field): string => path + (isContainer(value) ? "" : `=${value}`);
+  const leaves = new Set(old.filter(({ isHidden }) => !isHidden).map(leafOf));
+  const stripped = strippedFields(
+    schema,
+    json,
+    (field) =>
+      !moved.has(contentOf(field)) && !leaves.has(leafOf(field)) && hasRead?.(contentOf(field)) !== true,
+  );
+  if (stripped.length === 0) return json;
+  const isValid = hidden.length > 0 && !resultOf(schema, JSON.parse(stored!)).issues;
+  const hiddenAt = new Map(isValid ? hidden.map((field) => [field.path, field]) : []);
+  const replacements = new Map<string, unknown>();
+  for (const { name, path, place } of stripped) {
+    const kept = hiddenAt.get(path);
+    if (kept !== undefined && (place !== path || kept.place !== path))
+      throw new TypeError(
+        printableQuote(
+          `Cannot write ${shown(key)}: an item of an array has a new value in the field ${shown(name)}, which the ` +
+            "schema does not know; leave that field as it is stored, or add it to the schema",
+        ),
+      );
+    replacements.set(place, kept?.value);
+  }
+  return JSON.stringify(changed(JSON.parse(json), replacements));
 }
 
 /** The outer fields come first. An invalid value has no output, so it hides all its fields. */
-function fieldsOf(schema: StandardSchema, json: string): Field[] {
-  const result = resultOf(schema, JSON.parse(json));
+function fieldsOf(schema: StandardSchema | undefined, json: string): Field[] {
+  const result = schema && resultOf(schema, JSON.parse(json));
   const fields: Field[] = [];
   const queue: [Json, unknown, Field | undefined, string][] = [
-    [JSON.parse(json), result.issues ? undefined : result.value, undefined, ""],
+    [JSON.parse(json), result?.issues ? undefined : result?.value, undefined, ""],
   ];
   for (const [container, output, parent, holder] of queue) {
     if (!isContainer(container)) continue;
     for (const [name, value] of Object.entries(container)) {
-      const [shown, place] = [partOf(output as Json, name), pathOf(holder, name)];
+      const [visible, place] = [partOf(output as Json, name), pathOf(holder, name)];
       const field = Array.isArray(container)
         ? parent
         : {
@@ -86,21 +123,17 @@ function fieldsOf(schema: StandardSchema, json: string): Field[] {
             place,
             holder,
             parent,
-            isHidden: shown === undefined,
+            isHidden: visible === undefined,
           };
       if (field !== parent) fields.push(field!);
-      if (isContainer(value)) queue.push([value, shown, field, place]);
+      if (isContainer(value)) queue.push([value, visible, field, place]);
     }
   }
   return fields;
 }
 
-function pathOf(parent: string | undefined, name: string): string {
+export function pathOf(parent: string | undefined, name: string): string {
   return (parent ?? "") + JSON.stringify(name);
-}
-
-function placesOf(fields: readonly Field[]): Set<string> {
-  return new Set(fields.map(({ place }) => place));
 }
 
 /** Returns the outermost fields that the output lacks, and that the schema does not declare. */
@@ -109,25 +142,48 @@ function undeclaredFields(schema: StandardSchema, json: string): Field[] {
   // A transform may move the items of an array, so that another item seems to show the field.
   const hiddenPaths = new Set(fields.filter(({ isHidden }) => isHidden).map(({ path }) => path));
   if (hiddenPaths.size === 0) return [];
-  const read = new Set<string>();
-  if (resultOf(schema, watched(JSON.parse(json), read)).issues) return [];
+  const read = placesReadBy(schema, json);
+  if (read === undefined) return [];
   const openedHolders = new Set(fields.filter(({ place }) => read.has(place)).map(({ holder }) => holder));
   const hasShape = new Map<string, boolean>();
   let testsLeft = testsFor(json);
   const unchecked = uncheckedNamesOf(schema);
-  return fields.filter(({ name, path, place, holder, parent }) => {
-    if (!hiddenPaths.has(path) || read.has(place) || unchecked.has(name)) return false;
+  const isCopied = copiedFieldsTest(schema, fields, read);
+  return fields.filter((field) => {
+    const { name, path, place, holder, parent } = field;
+    if (!hiddenPaths.has(path) || unchecked.has(name)) return false;
+    field.isCopied = read.has(place) && isCopied(field);
+    if (read.has(place)) return field.isCopied;
     if (parent === undefined) return true;
     if (!read.has(parent.place)) return false;
     if (!parent.isHidden) return true;
     // A field that accepts any value declares all of its content, although the schema reads none of it.
     if (!openedHolders.has(holder)) return false;
     if (!hasShape.has(parent.path) && testsLeft-- > 0) {
-      const { issues } = resultOf(schema, changed(JSON.parse(json), new Set([holder]), probe));
+      const { issues } = resultOf(schema, changed(JSON.parse(json), new Map([[holder, probe]])));
       hasShape.set(parent.path, issues !== undefined);
     }
     return hasShape.get(parent.path) === true;
   });
+}
+
+/**
+ * A preprocess that copies an object reads all its fields. No experiment tells those from a declared field that accepts any
+ * value, so this needs the names that the schema declares.
+ */
+function copiedFieldsTest(
+  schema: StandardSchema,
+  fields: readonly Field[],
+  read: ReadonlySet<string>,
+): (field: Field) => boolean {
+  const declared = declaredNamesOf(schema);
+  if (declared === undefined) return () => false;
+  const holdersOf = (test: (field: Field) => boolean) =>
+    new Set(fields.filter(test).map(({ holder }) => holder));
+  const shaped = holdersOf(({ name }) => declared.has(name));
+  const partlyRead = holdersOf(({ place }) => !read.has(place));
+  return ({ name, holder, parent }) =>
+    !declared.has(name) && shaped.has(holder) && !partlyRead.has(holder) && !parent?.isHidden;
 }
 
 /** ArkType never reads an optional field of the type `unknown`, so only its description of the schema has that field. */
@@ -136,6 +192,12 @@ function uncheckedNamesOf(schema: StandardSchema): Set<string> {
   if (!("vendor" in standard) || standard.vendor !== "arktype") return new Set();
   const found = JSON.stringify(json ?? null).matchAll(/"key":("(?:[^"\\]|\\.)*"),"value":\{\}/g);
   return new Set(Array.from(found, ([, name]) => JSON.parse(name!)));
+}
+
+/** Returns the places of the fields that the schema reads, or undefined if it refuses the value. */
+export function placesReadBy(schema: StandardSchema, json: string): ReadonlySet<string> | undefined {
+  const read = new Set<string>();
+  return resultOf(schema, watched(JSON.parse(json), read)).issues ? undefined : read;
 }
 
 /** Returns a copy that adds the place of each field to `read` when that field is read. */
@@ -186,21 +248,24 @@ function strippedFields(schema: StandardSchema, json: string, mayGo: (field: Fie
   for (let left = testsFor(json); left > 0 && groups.length > 0; left--) {
     const group = groups.pop()!;
     const tried = [...stripped, ...group];
-    const [places, half] = [placesOf(tried), group.length >> 1];
-    if (isSame(changed(value, places)) && isSame(changed(value, places, probe))) stripped = tried;
+    const half = group.length >> 1;
+    const without = new Map(tried.map(({ place }) => [place, undefined]));
+    // A deep copy fails at a symbol.
+    const probed = new Map(tried.map(({ place, isCopied }) => [place, isCopied ? undefined : probe]));
+    if (isSame(changed(value, without)) && isSame(changed(value, probed))) stripped = tried;
     else if (half > 0) groups.push(group.slice(half), group.slice(0, half));
   }
   return stripped;
 }
 
-/** Returns a copy that has `other` at these places. Without `other`, their fields are left out. */
-function changed(value: Json, places: ReadonlySet<string>, other?: symbol, place = ""): unknown {
+/** Returns a copy with other values at some places. A field whose new value is undefined is left out. */
+function changed(value: Json, places: ReadonlyMap<string, unknown>, place = ""): unknown {
   if (!isContainer(value)) return value;
   const entries: [string, unknown][] = [];
   for (const [name, part] of Object.entries(value)) {
     const own = pathOf(place, name);
-    if (!places.has(own)) entries.push([name, changed(part, places, other, own)]);
-    else if (other !== undefined) entries.push([name, other]);
+    if (!places.has(own)) entries.push([name, changed(part, places, own)]);
+    else if (places.get(own) !== undefined) entries.push([name, places.get(own)]);
   }
   return Array.isArray(value) ? entries.map(([, item]) => item) : Object.fromEntries(entries);
 }

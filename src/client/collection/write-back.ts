@@ -1,9 +1,9 @@
 /** A read returns a schema's output, and a write stores its input. So writing back what was read can lose data. */
 import { shown } from "../arguments/given-options.ts";
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import { isSameJson, outputJsonOf } from "./output-json.ts";
+import { isSameJson, outputFor, outputJsonOf } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
-import { strippedFieldOf } from "./stripped-fields.ts";
+import { strippedFieldsOf } from "./stripped-fields.ts";
 
 export const secondTransform = "apply the schema's transforms a second time";
 
@@ -15,16 +15,27 @@ export function lossOfWriteBack(schema: StandardSchema, stored: string, written:
   if (isSameJson(value, read.value as Json)) return undefined;
   const output = outputJsonOf(read.value);
   if (isSameJson(value, output)) return undefined;
-  const field = strippedFieldOf(schema, stored);
-  if (field !== undefined) return `drop the stored field ${shown(field)}, which the schema does not know`;
   if (output === undefined) return secondTransform;
+  // This test comes first, because it needs no experiments.
+  const change = unaskedChange(value, output, JSON.parse(written));
+  if (change !== undefined) return change;
+  const field = strippedFieldsOf(schema, stored)[0];
+  if (field !== undefined) return dropOf(field.name);
+  return transformsAgain(schema, stored, output) ? secondTransform : undefined;
+}
+
+export function dropOf(field: string): string {
+  return `drop the stored field ${shown(field)}, which the schema does not know`;
+}
+
+/** Whether `output`, which is that for `stored`, would read differently if it were stored itself. */
+export function transformsAgain(schema: StandardSchema, stored: string, output: Json): boolean {
   let again = resultOf(schema, JSON.parse(JSON.stringify(output)));
   // Where a transform changes the shape, the caller cannot have passed the output.
-  if (again.issues) again = resultOf(schema, inShapeOf(value, output));
-  if (again.issues) return secondTransform;
-  const second = resultOf(schema, JSON.parse(stored));
-  const isSame = !second.issues && isSameJson(output, outputJsonOf(again.value), outputJsonOf(second.value));
-  return isSame ? unaskedChange(value, output, JSON.parse(written)) : secondTransform;
+  if (again.issues) again = resultOf(schema, inShapeOf(JSON.parse(stored), output));
+  if (again.issues) return true;
+  const other = outputJsonOf(again.value);
+  return !isSameJson(output, other) && !isSameJson(output, other, outputFor(schema, stored));
 }
 
 /** Says how `written` changes `stored` at a path where it has just what the caller has read, which is `output`. */

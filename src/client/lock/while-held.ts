@@ -30,6 +30,7 @@ export function withLockCondition(send: SendChange): SendChange {
     const guarded = {
       ...changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults),
       isGuard: true,
+      fallback: change.fallback && ifHeld(options.whileHeld!, change.fallback),
     };
     const readInner = (payload: ByteReader, head: AnswerHead) => {
       // The caller's transaction ran inside an outer transaction that checks the lock. So the result begins with two extra

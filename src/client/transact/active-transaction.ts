@@ -4,7 +4,9 @@ import type { GivenLifetime } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, keyOf } from "../arguments/given-range.ts";
 import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
-import { checkPrefix, type PrefixOptions } from "../arguments/open-prefix.ts";
+import { checkedPrefix, type PrefixOptions } from "../arguments/open-prefix.ts";
+import type { CounterOptions } from "../call-options.ts";
+import { type GivenKey, givenKeyOf } from "../collection/array-key.ts";
 import { Collection } from "../collection/collection.ts";
 import type { CollectionEntry } from "../collection/collection-entry.ts";
 import { withStoredDigits } from "../json-digits.ts";
@@ -12,7 +14,11 @@ import { jsonOf, parseJsonOf } from "../json-values.ts";
 import { type FoundRecord, RecordOfKey, type ScannedRecord } from "../reads/scanned-record.ts";
 import { type Modifier, onText } from "../writes/read-then-write.ts";
 import { TransactionCollection } from "./transaction-collection.ts";
-import { TransactionKeys, type TransactionScanOptions } from "./transaction-keys.ts";
+import {
+  TransactionKeys,
+  type TransactionRenameOptions,
+  type TransactionScanOptions,
+} from "./transaction-keys.ts";
 import type { TransactionScan } from "./transaction-scan.ts";
 
 /**
@@ -46,11 +52,12 @@ export class ActiveTransaction {
   }
 
   /** Returns the keys that begin with `prefix`, as a part of this transaction. */
-  namespace(prefix: GivenBytes, options: PrefixOptions = {}): ActiveTransaction {
+  namespace(prefix: GivenKey, options: PrefixOptions = {}): ActiveTransaction {
     const { attempt } = this.#keys;
     attempt.checkOpen("use the namespace");
-    checkPrefix(prefix, options);
-    return new ActiveTransaction(new TransactionKeys(attempt, this.#keys.wholeKey(prefix)));
+    return new ActiveTransaction(
+      new TransactionKeys(attempt, this.#keys.wholeKey(checkedPrefix(prefix, options))),
+    );
   }
 
   /** Returns the value of a key as text, or undefined when the key does not exist. */
@@ -125,6 +132,23 @@ export class ActiveTransaction {
     this.#keys.putJson(key, json, options, ({ stored, roundedNumbers }) =>
       withStoredDigits(typeof key === "string" ? key : fromUtf8(keyOf(key)), json, stored, roundedNumbers),
     );
+  }
+
+  /**
+   * Adds `by` to a counter, as `increment` of the client does. It reads nothing, and so causes no conflict. If the sum is
+   * beyond a bound at the commit, nothing is written, and `transact` rejects with `ErrOutOfBounds`. A later read of the key
+   * sees the sum, and can conflict as any read does.
+   */
+  increment(key: GivenKey, by: bigint | number = 1, options: CounterOptions = {}): void {
+    this.#keys.increment(givenKeyOf(key), by, options);
+  }
+
+  /**
+   * Moves a key with its stored text, its TTL and its lease, as `rename` of the client does. It reads both keys, so await
+   * the result. That is false if `from` is missing, or if `to` exists and `overwrite` is not true.
+   */
+  async rename(from: GivenBytes, to: GivenBytes, options: TransactionRenameOptions = {}): Promise<boolean> {
+    return this.#keys.rename(from, to, options);
   }
 
   /** Removes a key if it exists. */

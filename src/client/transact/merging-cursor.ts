@@ -1,10 +1,11 @@
-import { compareBytes } from "../../lib/bytes.ts";
+import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { isInRange, type KeyRange } from "../../wire/key-range.ts";
 import { rangeRead } from "../reads/range-reads.ts";
 import { type RowPage, ScannedRecord } from "../reads/scanned-record.ts";
 import type { Coverage, ReadSet } from "./read-set.ts";
 import type { RevisionReader } from "./revision-reader.ts";
-import type { BufferedRange, BufferedWrite } from "./write-buffer.ts";
+import type { SeenKeys } from "./seen-keys.ts";
+import { type BufferedRange, type BufferedWrite, valueAfter } from "./write-buffer.ts";
 
 export interface MergingCursorOptions {
   /** The name of the call in error messages. */
@@ -21,6 +22,7 @@ export class MergingCursor {
   readonly #options: MergingCursorOptions;
   readonly #reader: RevisionReader;
   readonly #readSet: ReadSet;
+  readonly #seen: SeenKeys;
   readonly #coverage: Coverage;
   /** The next write is the last of the list. */
   readonly #writes: BufferedWrite[];
@@ -34,11 +36,13 @@ export class MergingCursor {
     options: MergingCursorOptions,
     reader: RevisionReader,
     readSet: ReadSet,
+    seen: SeenKeys,
     buffered: BufferedRange,
   ) {
     this.#options = options;
     this.#reader = reader;
     this.#readSet = readSet;
+    this.#seen = seen;
     this.#coverage = readSet.addRange(options.range, options.isReverse);
     this.#writes = options.isReverse ? buffered.writes : buffered.writes.reverse();
     this.#deletedRanges = buffered.deletedRanges;
@@ -55,7 +59,10 @@ export class MergingCursor {
       const order =
         stored && write ? compareBytes(stored.key, write.key) * (isReverse ? -1 : 1) : stored ? -1 : 1;
       if (order <= 0) this.#pass(stored!);
-      const record = order < 0 ? this.#unlessDeleted(stored!) : bufferedRecord(this.#writes.pop()!);
+      const record =
+        order < 0
+          ? this.#unlessDeleted(stored!)
+          : this.#written(this.#writes.pop()!, order === 0 ? stored : undefined);
       if (record === undefined) continue;
       this.#coverage.lastKey = record.key;
       this.#count++;
@@ -93,12 +100,20 @@ export class MergingCursor {
     this.#readSet.addKey(stored.key, stored);
   }
 
+  /** Without values, an addition only shows that its key exists. */
+  #written(write: BufferedWrite, stored: ScannedRecord | undefined): ScannedRecord | undefined {
+    if (write.addition !== undefined && stored !== undefined) this.#seen.addLifetime(stored);
+    if (write.addition === undefined || this.#options.needsValues) return bufferedRecord(write, stored);
+    return bufferedRecord({ key: write.key, value: emptyBytes }, stored);
+  }
+
   #unlessDeleted(stored: ScannedRecord): ScannedRecord | undefined {
     return this.#deletedRanges.some((range) => isInRange(range, stored.key)) ? undefined : stored;
   }
 }
 
 /** A buffered write has no revision yet. */
-export function bufferedRecord({ key, value }: BufferedWrite): ScannedRecord | undefined {
-  return value && new ScannedRecord(key, value, 0, 0, 0);
+export function bufferedRecord(write: BufferedWrite, stored?: ScannedRecord): ScannedRecord | undefined {
+  const value = valueAfter(write, stored?.value);
+  return value && new ScannedRecord(write.key, value, 0, 0, 0);
 }

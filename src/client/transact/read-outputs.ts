@@ -1,12 +1,18 @@
 /**
  * Notices a put that moves a schema's output to another key, which loses the same data as a put to its own key. A spread
- * leaves no trace of its source, so the values are compared.
+ * leaves no trace of its source, so the values are compared. Equal values are common, so they count as a move only if:
+ *
+ * - the schema would transform them again,
+ * - the attempt deletes or replaces the key that they were read from, or
+ * - the whole output would be merged with the unknown fields of another key, as in a swap.
  */
 import { type Bytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
 import { printableQuote } from "../../rpc/printable.ts";
+import { isInRange, type KeyRange } from "../../wire/key-range.ts";
 import { shown } from "../arguments/given-options.ts";
-import { isSameJson, outputJsonOf } from "../collection/output-json.ts";
-import { resultOf, type StandardSchema } from "../collection/schema.ts";
+import { canonicalTextOf, isSameJson, outputFor } from "../collection/output-json.ts";
+import type { StandardSchema } from "../collection/schema.ts";
+import { showsAllFields } from "../collection/stripped-fields.ts";
 import { isSameText, secondTransform, unaskedChange } from "../collection/write-back.ts";
 import { isContainer, type Json, partOf, storedJsonOf } from "../json-values.ts";
 
@@ -16,11 +22,25 @@ interface Read {
   readonly value: Bytes;
 }
 
-/** A read whose output differs from what is stored. */
 interface Source {
   readonly key: Bytes;
   readonly stored: string;
   readonly output: Json;
+}
+
+/** The program has given `json` for a key that it has read as `stored`, and the put stores `text`. */
+interface Put {
+  readonly json: string;
+  readonly text: string;
+  readonly stored: string | undefined;
+}
+
+/** A put that loses data if it turns out to be a move. */
+interface Suspect {
+  readonly source: Bytes;
+  readonly refusal: TypeError;
+  /** Whether the put has all fields of the output, and not only half of them. */
+  readonly isWhole: boolean;
 }
 
 /** Bounds the work of a put if many values share a field. */
@@ -34,21 +54,28 @@ export class ReadOutputs {
   readonly #byChangedLeaf = new Map<string, Source>();
   /** By the name and the value of each outermost field. */
   readonly #byField = new Map<string, Source[]>();
+  /** By `canonicalTextOf` the output. Only a merge pays for adding those of `#unindexed`. */
+  readonly #byOutput = new Map<string, Source[]>();
+  readonly #unindexed: Source[] = [];
   readonly #deleted = new Set<string>();
-  /** The refusals of puts that turn out to be moves if these keys are deleted. */
-  readonly #ifDeleted = new Map<string, TypeError>();
+  readonly #replaced = new Set<string>();
+  readonly #deletedRanges: KeyRange[] = [];
+  /** By the key from which each may have moved. */
+  readonly #suspects = new Map<string, Suspect>();
 
   add(read: Read): void {
     this.#unexamined.set(keyAsMapKey(read.key), read);
   }
 
   /** Throws TypeError if `json` has an output of another key, and `schema` would not store what that key has. */
-  checkPut(key: Bytes, schema: StandardSchema, json: string): void {
+  checkPut(key: Bytes, schema: StandardSchema, put: Put): void {
+    const { json } = put;
     const own = keyAsMapKey(key);
     for (const [name, read] of this.#unexamined)
       if (name !== own && this.#unexamined.delete(name)) this.#examine(read);
+    if (put.text !== json) this.#checkMerge(key, schema, put);
     if (this.#byField.size === 0) return;
-    const [written, decoded] = [JSON.parse(json) as Json, outputOf(schema, json)];
+    const [written, decoded] = [JSON.parse(json) as Json, outputFor(schema, json)];
     if (decoded === undefined) return;
     for (const leaf of differingLeaves(written, decoded)) {
       const source = this.#byChangedLeaf.get(leaf);
@@ -62,10 +89,14 @@ export class ReadOutputs {
       const loss = unaskedChange(JSON.parse(source.stored), source.output, written);
       if (loss === undefined) continue;
       // A schema that reads the stored value differently wants the output, as in a migration.
-      const [first, second] = [outputOf(schema, source.stored), outputOf(schema, source.stored)];
+      const [first, second] = [outputFor(schema, source.stored), outputFor(schema, source.stored)];
       if (!isSameJson(first, source.output, second)) continue;
-      if (shared === all.length || this.#deleted.has(name)) throw refusal(key, source, loss);
-      this.#ifDeleted.set(name, refusal(key, source, loss));
+      const isWhole = shared === all.length;
+      const isOverwritten =
+        this.#replaced.has(name) || this.#deletedRanges.some((range) => isInRange(range, source.key));
+      if (this.#deleted.has(name) || (isWhole && isOverwritten)) throw refusal(key, source, loss);
+      if (this.#suspects.get(name)?.isWhole !== true)
+        this.#suspects.set(name, { source: source.key, refusal: refusal(key, source, loss), isWhole });
     }
   }
 
@@ -73,26 +104,56 @@ export class ReadOutputs {
   checkDelete(key: Bytes): void {
     if (this.#unexamined.size === 0 && this.#byField.size === 0) return;
     const name = keyAsMapKey(key);
-    if (this.#ifDeleted.has(name)) throw this.#ifDeleted.get(name);
+    if (this.#suspects.has(name)) throw this.#suspects.get(name)!.refusal;
     this.#deleted.add(name);
+  }
+
+  checkDeleteRange(range: KeyRange): void {
+    for (const { source, refusal, isWhole } of this.#suspects.values())
+      if (isWhole && isInRange(range, source)) throw refusal;
+    this.#deletedRanges.push(range);
+  }
+
+  checkReplace(key: Bytes): void {
+    const name = keyAsMapKey(key);
+    const suspect = this.#suspects.get(name);
+    if (suspect?.isWhole) throw suspect.refusal;
+    this.#replaced.add(name);
+  }
+
+  /** Throws TypeError if a merge joins the whole output of another key with the unknown fields of `key`. */
+  #checkMerge(key: Bytes, schema: StandardSchema, { json, text, stored }: Put): void {
+    if (stored === undefined || this.#unindexed.length + this.#byOutput.size === 0) return;
+    const [given, merged]: [Json, Json] = [JSON.parse(json), JSON.parse(text)];
+    if (showsAllFields(merged, given)) return;
+    for (const source of this.#unindexed.splice(0))
+      addSource(this.#byOutput, canonicalTextOf(source.output), source);
+    const sources = this.#byOutput.get(canonicalTextOf(given)) ?? [];
+    // If the key has this output itself, or the other key has the same unknown fields, both meanings store the same.
+    if (sources.length === 0 || isSameJson(outputFor(schema, stored), given)) return;
+    if (sources.some((source) => isSameJson(JSON.parse(source.stored), merged))) return;
+    throw refusal(
+      key,
+      sources[0]!,
+      "mix that value with stored fields of this key that the schema does not know",
+    );
   }
 
   #examine({ key, schema, value }: Read): void {
     const stored = storedJsonOf(value);
-    const output = stored === undefined ? undefined : outputOf(schema, stored);
+    const output = stored === undefined ? undefined : outputFor(schema, stored);
     if (stored === undefined || output === undefined) return;
     const input: Json = JSON.parse(stored);
-    if (unaskedChange(input, output, output) === undefined) return;
     const source = { key, stored, output };
+    this.#unindexed.push(source);
+    if (unaskedChange(input, output, output) === undefined) return;
     for (const leaf of differingLeaves(output, input)) this.#byChangedLeaf.set(leaf, source);
-    for (const field of fieldsOf(output))
-      this.#byField.set(field, [source, ...(this.#byField.get(field) ?? [])].slice(0, sourcesPerFieldMax));
+    for (const field of fieldsOf(output)) addSource(this.#byField, field, source);
   }
 }
 
-function outputOf(schema: StandardSchema, json: string): Json | undefined {
-  const result = resultOf(schema, JSON.parse(json));
-  return result.issues ? undefined : outputJsonOf(result.value);
+function addSource(sources: Map<string, Source[]>, text: string, source: Source): void {
+  sources.set(text, [source, ...(sources.get(text) ?? [])].slice(0, sourcesPerFieldMax));
 }
 
 function fieldsOf(value: Json): string[] {
@@ -112,7 +173,7 @@ function* differingLeaves(value: Json, other: Json | undefined, name = ""): Gene
 function refusal(key: Bytes, source: Source, loss: string): TypeError {
   const text =
     `Cannot put ${shown(fromUtf8(key))} with what was read from ${shown(fromUtf8(source.key))}: that would ${loss}; ` +
-    "move the stored value with tx.put(to, await tx.get(from)) and whole keys, and then change it with modify, or " +
+    "move the stored value with tx.rename(from, to), and then change it with modify, or " +
     "give {replace: true} if the value is meant as it is";
   return new TypeError(printableQuote(text));
 }

@@ -1,8 +1,10 @@
-import { type Bytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
+import { type Bytes, equalBytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
 import { readBytesMax, visitedKeysMax } from "../../wire/state-limits.ts";
 import { lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
 import type { StandardSchema } from "../collection/schema.ts";
+import { unknownFieldsOf } from "../collection/stripped-fields.ts";
 import { roundedNumbersIn } from "../json-digits.ts";
+import { storedJsonOf } from "../json-values.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { ReadOutputs } from "./read-outputs.ts";
 
@@ -15,6 +17,8 @@ export interface SeenKey {
   /** The last value that the function has got. */
   value: Bytes | "forgotten" | undefined;
   hasSeenOutput: boolean;
+  /** The last buffered value of the key that is `value`, or is derived from it. */
+  written: Bytes | undefined;
 }
 
 /** The existing keys that the function of an attempt has got, so that its puts can be checked against them. */
@@ -24,6 +28,10 @@ export class SeenKeys {
   readonly #roundedNumbers = new Set<number>();
   /** The values that have not been searched for rounded numbers yet. */
   #unsearched: Bytes[] = [];
+  /** The fields that the function has got, although no schema knows them. */
+  readonly #fields = new Set<string>();
+  /** The values that have not been searched for such fields yet. */
+  #unlisted: [Bytes, StandardSchema | undefined][] = [];
   #valueBytes = 0;
 
   find(key: Bytes): SeenKey | undefined {
@@ -33,23 +41,54 @@ export class SeenKeys {
   add(record: ScannedRecord, seenPart: SeenPart): void {
     // No commit can have read more keys.
     if (this.#keys.size > visitedKeysMax) return;
-    const name = keyAsMapKey(record.key);
-    const seen = this.#keys.get(name) ?? {
-      storedLifetime: undefined,
-      value: undefined,
-      hasSeenOutput: false,
-    };
-    this.#keys.set(name, seen);
+    const seen = this.#entryOf(record.key);
     if (record.modified > 0) seen.storedLifetime = lifetimeOf(record);
     if (seenPart === "key") return;
     if (this.#valueBytes > readBytesMax) this.#forgetValues();
     seen.value = record.value;
+    seen.written = record.value;
     if (seenPart !== "value") {
       seen.hasSeenOutput = true;
       this.outputs.add({ key: record.key, schema: seenPart, value: record.value });
     }
     this.#valueBytes += record.value.length;
     this.#unsearched.push(record.value);
+    this.#unlisted.push([record.value, seenPart === "value" ? undefined : seenPart]);
+  }
+
+  /** Notes the lifetime of a stored key whose value the function has not got, such as a counter before its additions. */
+  addLifetime(stored: ScannedRecord): void {
+    this.add(stored, "key");
+  }
+
+  /** After a rename, what the function has got from `from` is what it knows of `to`. */
+  move(from: Bytes, to: Bytes, moved: Bytes): void {
+    const [source, target] = [this.#entryOf(from), this.#entryOf(to)];
+    if (source.value === undefined) return;
+    target.value = source.value;
+    target.hasSeenOutput = source.hasSeenOutput;
+    target.written = source.written && equalBytes(source.written, moved) ? moved : undefined;
+    source.value = undefined;
+    source.hasSeenOutput = false;
+  }
+
+  /** Whether the function has got this field without a schema, or from one that does not know it. */
+  hasField(field: string): boolean {
+    for (const [value, schema] of this.#unlisted.splice(0)) {
+      const json = storedJsonOf(value);
+      if (json !== undefined) for (const each of unknownFieldsOf(schema, json)) this.#fields.add(each);
+    }
+    return this.#fields.has(field);
+  }
+
+  #entryOf(key: Bytes): SeenKey {
+    const name = keyAsMapKey(key);
+    let seen = this.#keys.get(name);
+    if (seen === undefined) {
+      seen = { storedLifetime: undefined, value: undefined, hasSeenOutput: false, written: undefined };
+      this.#keys.set(name, seen);
+    }
+    return seen;
   }
 
   /** The numbers in all values that have lost digits when they were parsed. */
@@ -61,8 +100,12 @@ export class SeenKeys {
 
   /** Bounds the memory of a transaction that reads very much. */
   #forgetValues(): void {
-    for (const seen of this.#keys.values()) seen.value &&= "forgotten";
+    for (const seen of this.#keys.values()) {
+      seen.value &&= "forgotten";
+      seen.written = undefined;
+    }
     this.#unsearched = [];
+    this.#unlisted = [];
     this.outputs = new ReadOutputs();
     this.#valueBytes = 0;
   }

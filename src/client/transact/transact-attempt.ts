@@ -7,7 +7,7 @@ import { bufferedRecord, MergingCursor, type MergingCursorOptions } from "./merg
 import { ReadSet } from "./read-set.ts";
 import { RevisionReader } from "./revision-reader.ts";
 import { SeenKeys } from "./seen-keys.ts";
-import { lifetimeAfter, WriteBuffer } from "./write-buffer.ts";
+import { lifetimeAfterAll, needsStored, WriteBuffer } from "./write-buffer.ts";
 
 /** A read that fails with one of these codes ends its attempt, as all other reads would fail too. */
 const endingCodes = ["ErrCompacted", "Deadline", "Closed"];
@@ -18,7 +18,7 @@ export class TransactAttempt {
   readonly readSet = new ReadSet();
   readonly buffer = new WriteBuffer();
   readonly seen = new SeenKeys();
-  /** The last call of `modify` that is under way for each key, by `keyAsMapKey`. */
+  /** The last call of `modify` or `rename` that is under way for each key, by `keyAsMapKey`. */
   readonly #modifications = new Map<string, Promise<unknown>>();
   readonly #reader: RevisionReader;
   readonly #reads = new Set<Promise<unknown>>();
@@ -91,38 +91,56 @@ export class TransactAttempt {
   /** Sees the writes that were buffered before this call. */
   async records(keys: readonly Bytes[]): Promise<(ScannedRecord | undefined)[]> {
     const writes = keys.map((key) => this.buffer.find(key));
-    const unwritten = keys.filter((_, at) => writes[at] === undefined);
-    const found = unwritten.length === 0 ? undefined : await this.#reader.keys(unwritten);
+    const stored = await this.storedRecords(keys.filter((_, at) => needsStored(writes[at])));
     return keys.map((key, at) => {
-      const write = writes[at];
-      if (write !== undefined) return bufferedRecord(write);
-      const record = found!.get(keyAsMapKey(key));
-      this.readSet.addKey(key, record);
-      return record;
+      const [write, record] = [writes[at], stored.get(keyAsMapKey(key))];
+      if (write === undefined) return record;
+      if (record !== undefined) this.seen.addLifetime(record);
+      return bufferedRecord(write, record);
     });
+  }
+
+  /** Reads keys without the buffered writes. The result has the names of `keyAsMapKey`. */
+  async storedRecords(keys: readonly Bytes[]): Promise<ReadonlyMap<string, ScannedRecord | undefined>> {
+    const found = keys.length === 0 ? undefined : await this.#reader.keys(keys);
+    const records = new Map<string, ScannedRecord | undefined>();
+    for (const key of keys) {
+      const name = keyAsMapKey(key);
+      const record = found!.get(name);
+      this.readSet.addKey(key, record);
+      records.set(name, record);
+    }
+    return records;
   }
 
   /** Sees the writes that were buffered before this call. */
   cursor(options: MergingCursorOptions): MergingCursor {
-    return new MergingCursor(options, this.#reader, this.readSet, this.buffer.within(options.range));
+    return new MergingCursor(
+      options,
+      this.#reader,
+      this.readSet,
+      this.seen,
+      this.buffer.within(options.range),
+    );
   }
 
   /** Returns the lifetime of a key that the function has read, after its writes so far. Undefined if the key is missing. */
   lifetimeOf(key: Bytes): PutLifetime | undefined {
     const [write, stored] = [this.buffer.find(key), this.seen.find(key)?.storedLifetime];
-    if (write === undefined) return stored;
-    return stored && write.lifetime ? lifetimeAfter(stored, write.lifetime) : write.lifetime;
+    return write === undefined ? stored : lifetimeAfterAll(write, stored);
   }
 
   /** Runs the modifications of one key one after the other, so that each sees the result of the previous one. */
-  async modify<Result>(key: Bytes, run: () => Promise<Result>): Promise<Result> {
-    const name = keyAsMapKey(key);
-    const result = this.#modifications.get(name)?.then(run, run) ?? run();
-    this.#modifications.set(name, result);
+  async modify<Result>(keys: readonly Bytes[], run: () => Promise<Result>): Promise<Result> {
+    const names = keys.map((key) => keyAsMapKey(key));
+    const earlier = names.flatMap((name) => this.#modifications.get(name) ?? []);
+    const result = earlier.length === 0 ? run() : Promise.allSettled(earlier).then(run);
+    for (const name of names) this.#modifications.set(name, result);
     try {
       return await result;
     } finally {
-      if (this.#modifications.get(name) === result) this.#modifications.delete(name);
+      for (const name of names)
+        if (this.#modifications.get(name) === result) this.#modifications.delete(name);
     }
   }
 
@@ -137,7 +155,7 @@ export class TransactAttempt {
     if (this.#isUsedLate)
       throw new TypeError(
         "Cannot commit the transaction, and nothing was changed: its function has returned while it still used tx; " +
-          "await each read and each modify, and use for...of instead of forEach",
+          "await each read and each modify or rename, and use for...of instead of forEach",
       );
     this.#state = "sealed";
   }

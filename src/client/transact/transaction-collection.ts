@@ -2,12 +2,13 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { GivenLifetime } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
+import type { CounterOptions } from "../call-options.ts";
 import {
   type CollectionKey,
   type CollectionRange,
-  encodeKey,
   encodeKeys,
   encodeRangeKeys,
+  keyTextOf,
 } from "../collection/array-key.ts";
 import {
   type CollectionCodec,
@@ -19,7 +20,7 @@ import { type CollectionScanOptions, entryReaderOf } from "../collection/collect
 import { jsonOf } from "../json-values.ts";
 import type { Modifier } from "../writes/read-then-write.ts";
 import type { TransactAttempt } from "./transact-attempt.ts";
-import { TransactionKeys } from "./transaction-keys.ts";
+import { TransactionKeys, type TransactionRenameOptions } from "./transaction-keys.ts";
 import { TransactionScan } from "./transaction-scan.ts";
 
 /**
@@ -35,7 +36,7 @@ export class TransactionCollection<Value = unknown, Input = Value> {
     this.#keys = new TransactionKeys<CollectionKey>(
       attempt,
       prefix,
-      (key) => keyOf(encodeKey(key)),
+      (key) => keyOf(keyTextOf(key)),
       codec.schema ?? "value",
     );
     this.#codec = codec;
@@ -93,22 +94,38 @@ export class TransactionCollection<Value = unknown, Input = Value> {
     next: Modifier<Input>,
     options: ModifiedLifetime = {},
   ): Promise<CollectionEntry<Value> | undefined> {
-    const own = encodeKey(key);
-    const nextJson = this.#codec.onJson<undefined>("modify", own, next, (json) =>
-      this.#keys.roundedNumbersFor(json),
-    );
+    const own = keyTextOf(key);
+    const nextJson = this.#codec.onJson<undefined>("modify", own, next, (json) => ({
+      roundedNumbers: this.#keys.roundedNumbersFor(json),
+      hasReadField: (field) => this.#keys.attempt.seen.hasField(field),
+    }));
     const record = await this.#keys.modify(own, nextJson, options);
     return record && this.#codec.entry("modify", record);
   }
 
   /**
-   * Sets the value of a key. To change a value that exists, prefer `modify`. After a read of the key, this throws TypeError
-   * if writing back what was read would apply a transform twice, or drop a stored field, a TTL or a lease. It also
-   * throws if it would move such an output from another key.
+   * Sets the value of a key. After a read of the key, it changes only what the function has changed. It throws TypeError
+   * where that could lose data, as with a transform that would run twice, or with a TTL or a lease that it would drop.
    */
   put(key: CollectionKey, value: Input, options: GivenLifetime & ReplaceOption = {}): void {
-    const [own, json] = [encodeKey(key), jsonOf(value)];
+    const [own, json] = [keyTextOf(key), jsonOf(value)];
     this.#keys.putJson(own, json, options, (read) => this.#codec.encode("put", own, json, read));
+  }
+
+  /** Adds `by` to a counter, without reading it. See `ActiveTransaction.increment` and `Collection.increment`. */
+  increment(key: CollectionKey, by: bigint | number = 1, options: CounterOptions = {}): void {
+    const own = keyTextOf(key);
+    this.#codec.checkCounter(own, by, options);
+    this.#keys.increment(own, by, options);
+  }
+
+  /** Moves a key within the collection, also one with an invalid value. See `ActiveTransaction.rename`. */
+  async rename(
+    from: CollectionKey,
+    to: CollectionKey,
+    options: TransactionRenameOptions = {},
+  ): Promise<boolean> {
+    return this.#keys.rename(from, to, options);
   }
 
   /** Removes a key, also one with an invalid value. */

@@ -1,8 +1,16 @@
-import { type Bytes, concatBytes, copyBytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
+import {
+  type Bytes,
+  concatBytes,
+  copyBytes,
+  emptyBytes,
+  equalBytes,
+  fromUtf8,
+  keyAsMapKey,
+} from "../../lib/bytes.ts";
 import type { KeyRange } from "../../wire/key-range.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
-import { type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
-import { checkLimit } from "../arguments/given-numbers.ts";
+import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
+import { additionOf, checkLimit } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete, rangeToScan } from "../arguments/given-range.ts";
 import {
@@ -11,6 +19,7 @@ import {
   nextLifetimeOf,
 } from "../arguments/modified-lifetime.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import type { CounterOptions } from "../call-options.ts";
 import type { PriorRead, ReplaceOption } from "../collection/collection-codec.ts";
 import { mayHaveLongNumber } from "../json-digits.ts";
 import { storedJsonOf } from "../json-values.ts";
@@ -23,10 +32,16 @@ import { bufferedRecord } from "./merging-cursor.ts";
 import type { SeenPart } from "./seen-keys.ts";
 import type { TransactAttempt } from "./transact-attempt.ts";
 import { TransactionScan } from "./transaction-scan.ts";
+import { lifetimeAfterAll } from "./write-buffer.ts";
 
 /** The options of a scan within a transaction. */
 export type TransactionScanOptions = GivenRange &
   Pick<ScanOptions, "after" | "reverse" | "limit" | "keysOnly">;
+
+/** The options of `tx.rename`. */
+export interface TransactionRenameOptions extends Omit<ModifiedLifetime, "ttlMsIfNew"> {
+  readonly overwrite?: boolean;
+}
 
 /** The keys with one prefix, as an attempt sees them. Checks the arguments for `tx` and for its collections. */
 export class TransactionKeys<Key = GivenBytes> {
@@ -127,16 +142,24 @@ export class TransactionKeys<Key = GivenBytes> {
     this.attempt.checkOpen("put");
     checkOptions("put", options, optionsOf.transactJsonPut);
     const whole = this.wholeKey(key);
-    const { value, hasSeenOutput } = this.attempt.seen.find(whole) ?? {};
+    const { seen, buffer } = this.attempt;
+    const read = seen.find(whole);
+    const { value, hasSeenOutput } = read ?? {};
     if (value === "forgotten")
       throw new TypeError(
         `Cannot put ${shown(fromUtf8(whole))}: the transaction has read too much since it read this key; use modify`,
       );
     const [stored, roundedNumbers] = [storedJsonOf(value), this.roundedNumbersFor(json)];
-    const text = encode({ stored, hasSeenOutput, replace: options.replace, roundedNumbers });
-    if (typeof this.#seenPart !== "string" && options.replace !== true)
-      this.attempt.seen.outputs.checkPut(whole, this.#seenPart, json);
+    // After a deletion or a replacement, a merge could bring back fields that the function meant to erase.
+    const write = read && buffer.find(whole);
+    const isAsRead = write === undefined || (write.value !== undefined && write.value === read!.written);
+    const replace = options.replace === true;
+    const text = encode({ stored, hasSeenOutput, mayMerge: isAsRead, replace, roundedNumbers });
+    if (replace) seen.outputs.checkReplace(whole);
+    else if (typeof this.#seenPart !== "string")
+      seen.outputs.checkPut(whole, this.#seenPart, { json, text, stored });
     this.#put(whole, text, options);
+    if (read !== undefined && isAsRead && !replace) read.written = buffer.find(whole)!.value;
   }
 
   /** Returns the numbers that this attempt has read without all their digits, if `json` may have one of them. */
@@ -149,7 +172,7 @@ export class TransactionKeys<Key = GivenBytes> {
     const { attempt } = this;
     checkOptions("modify", options, optionsOf.transactModify);
     const [whole, nextLifetime] = [this.wholeKey(key), nextLifetimeOf("modify", options)];
-    return attempt.modify(whole, async () => {
+    return attempt.modify([whole], async () => {
       const [record] = await attempt.read("modify", () => attempt.records([whole]));
       const given = await next(record && this.#see(record).value);
       if (given === undefined) return record && this.copyOf(record);
@@ -157,6 +180,41 @@ export class TransactionKeys<Key = GivenBytes> {
       const value = valueBytes(given);
       attempt.buffer.put(whole, value, nextLifetime(attempt.lifetimeOf(whole)));
       return this.copyOf(this.#see(bufferedRecord({ key: whole, value })!));
+    });
+  }
+
+  increment(key: Key, by: bigint | number, options: CounterOptions): void {
+    this.attempt.checkOpen("increment");
+    checkOptions("increment", options, optionsOf.transactIncrement);
+    const addition = additionOf(this.wholeKey(key), by, options);
+    this.attempt.buffer.add(
+      options.ttlMs === undefined ? addition : { ...addition, ttlMs: checkTtl(options.ttlMs) },
+    );
+  }
+
+  rename(from: Key, to: Key, options: TransactionRenameOptions): Promise<boolean> {
+    const { attempt } = this;
+    const { buffer, seen } = attempt;
+    checkOptions("rename", options, optionsOf.transactRename);
+    const [source, target] = [this.wholeKey(from), this.wholeKey(to)];
+    const nextLifetime = nextLifetimeOf("rename", options);
+    return attempt.modify([source, target], async () => {
+      // Even a key that the function has put needs this read, because the put may keep the stored lifetime.
+      const stored = await attempt.read("rename", () => attempt.storedRecords([source, target]));
+      attempt.checkOpen("rename");
+      const [moved, replaced] = [source, target].map((key) => {
+        const [write, record] = [buffer.find(key), stored.get(keyAsMapKey(key))];
+        return write === undefined ? record : bufferedRecord(write, record);
+      });
+      if (moved === undefined || (replaced !== undefined && options.overwrite !== true)) return false;
+      if (equalBytes(source, target)) return true;
+      const [write, kept] = [buffer.find(source), lifetimeOf(stored.get(keyAsMapKey(source)) ?? {})];
+      const lifetime = nextLifetime(write === undefined ? kept : lifetimeAfterAll(write, kept));
+      if (replaced !== undefined) seen.outputs.checkDelete(target);
+      buffer.delete(source);
+      buffer.put(target, moved.value, lifetime);
+      seen.move(source, target, moved.value);
+      return true;
     });
   }
 
@@ -171,7 +229,9 @@ export class TransactionKeys<Key = GivenBytes> {
   deleteRange(range: GivenRange, options: unknown): void {
     this.attempt.checkOpen("delete the range");
     checkOptions("delete the range", options, optionsOf.transactDeleteRange);
-    this.attempt.buffer.deleteRange(this.#wholeRange(rangeToDelete(range)));
+    const whole = this.#wholeRange(rangeToDelete(range));
+    this.attempt.seen.outputs.checkDeleteRange(whole);
+    this.attempt.buffer.deleteRange(whole);
   }
 
   /** Returns the record without the prefix, in bytes that the application may change. */

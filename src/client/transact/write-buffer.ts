@@ -1,14 +1,20 @@
 import { type Bytes, compareBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { isInRange, type KeyRange } from "../../wire/key-range.ts";
+import type { AddOperation } from "../../wire/transaction/add-operation.ts";
+import { addToNumber, exceededBoundOf } from "../../wire/transaction/decimal-number.ts";
 import type { TxnOperation } from "../../wire/transaction/transaction.ts";
 import type { PutLifetime } from "../arguments/given-lifetime.ts";
 import { deleteOf, putOf } from "../writes/compound-writes.ts";
+import { additionError } from "../writes/counter-error.ts";
 
-/** The last write to one key. Without a value, it is a deletion. */
+/** The last write to one key. Without a value and an addition, it is a deletion. */
 export interface BufferedWrite {
   readonly key: Bytes;
   readonly value: Bytes | undefined;
   readonly lifetime?: PutLifetime;
+  readonly addition?: AddOperation;
+  /** From the first addition to a key on, each of its writes is sent, because the servers check each sum. */
+  readonly earlier?: BufferedWrite | undefined;
 }
 
 /** What the buffer changes in a range. */
@@ -22,6 +28,8 @@ export interface BufferedRange {
 export class WriteBuffer {
   readonly #writes = new Map<string, BufferedWrite>();
   readonly #deletedRanges: KeyRange[] = [];
+  /** The writes with additions whose keys a range has deleted since. */
+  readonly #deletedCounters: BufferedWrite[] = [];
 
   get isEmpty(): boolean {
     return this.#writes.size === 0 && this.#deletedRanges.length === 0;
@@ -42,6 +50,8 @@ export class WriteBuffer {
   put(key: Bytes, value: Bytes, lifetime: PutLifetime): void {
     // The servers never see an earlier write, so "keep" is resolved here.
     const earlier = this.find(key);
+    if (hasAdditions(earlier))
+      return void this.#writes.set(keyAsMapKey(key), { key, value, lifetime, earlier });
     this.#writes.set(keyAsMapKey(key), {
       key,
       value,
@@ -50,11 +60,22 @@ export class WriteBuffer {
   }
 
   delete(key: Bytes): void {
-    this.#writes.set(keyAsMapKey(key), { key, value: undefined });
+    const name = keyAsMapKey(key);
+    const earlier = this.#writes.get(name);
+    this.#writes.set(name, { key, value: undefined, earlier: hasAdditions(earlier) ? earlier : undefined });
+  }
+
+  add(addition: AddOperation): void {
+    const { key } = addition;
+    this.#writes.set(keyAsMapKey(key), { key, value: undefined, addition, earlier: this.find(key) });
   }
 
   deleteRange(range: KeyRange): void {
-    for (const [name, { key }] of this.#writes) if (isInRange(range, key)) this.#writes.delete(name);
+    for (const [name, write] of this.#writes) {
+      if (!isInRange(range, write.key)) continue;
+      this.#writes.delete(name);
+      if (hasAdditions(write)) this.#deletedCounters.push(write);
+    }
     this.#deletedRanges.push(range);
   }
 
@@ -80,19 +101,77 @@ export class WriteBuffer {
     };
   }
 
-  /** The ranges come first, because the remaining writes to their keys are newer. */
+  /** The ranges come before the remaining writes to their keys, which are newer. */
   operations(): TxnOperation[] {
-    const operations = this.#deletedRanges.map(
-      (range): TxnOperation => ({ type: "delete-range", range, returnsPrevious: false }),
-    );
-    for (const { key, value, lifetime } of this.#writes.values())
-      operations.push(value === undefined ? deleteOf(key) : putOf(key, value, lifetime));
+    const operations: TxnOperation[] = [];
+    const append = (last: BufferedWrite): void => {
+      for (const { key, value, lifetime, addition } of historyOf(last))
+        operations.push(addition ?? (value === undefined ? deleteOf(key) : putOf(key, value, lifetime)));
+    };
+    for (const write of this.#deletedCounters) append(write);
+    for (const range of this.#deletedRanges)
+      operations.push({ type: "delete-range", range, returnsPrevious: false });
+    for (const write of this.#writes.values()) append(write);
     return operations;
   }
 }
 
+function hasAdditions(write: BufferedWrite | undefined): boolean {
+  return write?.addition !== undefined || write?.earlier !== undefined;
+}
+
+/** Returns the writes of a key that the commit sends, the oldest first. */
+function historyOf(last: BufferedWrite): BufferedWrite[] {
+  const writes = [last];
+  for (let write = last.earlier; write !== undefined; write = write.earlier) writes.push(write);
+  return writes.reverse();
+}
+
+/** Whether the key's value after this write depends on the stored one. */
+export function needsStored(write: BufferedWrite | undefined): boolean {
+  return (
+    write === undefined ||
+    (write.addition !== undefined && historyOf(write).every(({ addition }) => addition))
+  );
+}
+
+/** Returns the value of a key after its writes. Throws the error with which an addition would fail the commit. */
+export function valueAfter(last: BufferedWrite, stored: Bytes | undefined): Bytes | undefined {
+  if (last.addition === undefined) return last.value;
+  const writes = historyOf(last);
+  const start = writes.findLastIndex(({ addition }) => addition === undefined);
+  let value = start < 0 ? stored : writes[start]!.value;
+  for (const { addition } of writes.slice(start + 1)) {
+    const sum = addToNumber(value, addition!);
+    if (typeof sum === "string")
+      throw additionError(
+        "increment",
+        sum,
+        addition!,
+        sum === "ErrOutOfBounds" ? exceededBoundOf(value, addition!) : 0,
+      );
+    value = sum.text;
+  }
+  return value;
+}
+
+/** Returns the lifetime of a key after its writes, or undefined if it is missing then. An unread key may have "keep". */
+export function lifetimeAfterAll(
+  last: BufferedWrite,
+  stored: PutLifetime | undefined,
+): PutLifetime | undefined {
+  let present = stored;
+  for (const [at, { lifetime, addition }] of historyOf(last).entries()) {
+    if (addition === undefined)
+      present = lifetime && (at > 0 || present) ? lifetimeAfter(present, lifetime) : lifetime;
+    else if (present?.lease === undefined && present?.expiry === undefined)
+      present = addition.ttlMs === undefined ? {} : { expiry: { ttlMs: addition.ttlMs } };
+  }
+  return present;
+}
+
 /** Replaces "keep" by what the key had before. */
-export function lifetimeAfter(kept: PutLifetime | undefined, { lease, expiry }: PutLifetime): PutLifetime {
+function lifetimeAfter(kept: PutLifetime | undefined, { lease, expiry }: PutLifetime): PutLifetime {
   return { lease: lease === "keep" ? kept?.lease : lease, expiry: expiry === "keep" ? kept?.expiry : expiry };
 }
 

@@ -24,6 +24,8 @@ type Effect =
       readonly ignoresResults?: boolean;
       /** True if this transaction checks a lock (`whileHeld`), and has the caller's transaction as its first operation. */
       readonly isGuard?: boolean;
+      /** What to send to a cluster whose feature level is too low for `transaction`. Its result has the same form. */
+      readonly fallback?: Transaction | undefined;
     }
   | { readonly type: "users"; readonly change: UserChange }
   /** Removes the history before `revision`. 0 stands for the present revision. */
@@ -43,6 +45,12 @@ export type SendChange = <Result>(
 /** Wraps a transaction in a `Change`. Throws TypeError if the transaction has too many parts or is nested too deeply. */
 export function changeOf(transaction: Transaction, ignoresResults = false): Change {
   return { type: "transaction", transaction, bytes: bytesIn(transaction), ignoresResults };
+}
+
+export function fallbackOf(change: Change): Change | undefined {
+  return change.type === "transaction" && change.fallback
+    ? { ...change, transaction: change.fallback }
+    : undefined;
 }
 
 /** Estimates the size of a change in bytes, assuming one byte per character of a string. */

@@ -3,8 +3,9 @@ import type { TxnComparison as WireComparison } from "../../wire/transaction/com
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkI64, checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
-import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-range.ts";
+import { isRange, rangeOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import { type CollectionRange, type GivenKey, givenKeyOf, givenRangeOf } from "../collection/array-key.ts";
 import { ambiguityOf } from "./ambiguous-conditions.ts";
 
 /** A condition for a transaction's `if`. Create one with `compare`, for example `compare.valueOf("a").is("1")`. */
@@ -41,29 +42,29 @@ export interface Comparable<Operand> {
  */
 export const compare = {
   /** True if the key does not exist, or if the range has no key. */
-  missing(keys: GivenBytes | GivenRange): Comparison {
+  missing(keys: GivenKey | CollectionRange): Comparison {
     return metadataOf("created")(keys).is(0);
   },
   /** True if the key exists, or if the range has a key. */
-  exists(keys: GivenBytes | GivenRange): Comparison {
+  exists(keys: GivenKey | CollectionRange): Comparison {
     return metadataOf("created")(keys).isGreater(0);
   },
   /**
    * Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. `isLess` and `isGreater` throw TypeError for
    * an operand that looks like a number: use `numberOf` or `bytesOf`.
    */
-  valueOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
+  valueOf(keys: GivenKey | CollectionRange): Comparable<GivenBytes> {
     return comparable(keys, (asked, operand) => unambiguous(ofValue(asked, operand)));
   },
   /** Compares a key's value byte by byte, so "5" is greater than "10". */
-  bytesOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
+  bytesOf(keys: GivenKey | CollectionRange): Comparable<GivenBytes> {
     return comparable(keys, ofValue);
   },
   /**
    * Compares a key's value as a signed 64-bit integer in decimal text, as in `compare.numberOf("stock").isGreater(10)`. For
    * any other value, the whole transaction fails with the code `ErrNotNumber`.
    */
-  numberOf(keys: GivenBytes | GivenRange): Comparable<bigint | number> {
+  numberOf(keys: GivenKey | CollectionRange): Comparable<bigint | number> {
     return comparable(keys, (asked, operand) => ({
       ...asked,
       subject: "number",
@@ -71,8 +72,8 @@ export const compare = {
     }));
   },
   /** Compares the number of keys in a range, as in `compare.keysOf({ prefix: "slots/" }).isLess(3)`. */
-  keysOf(range: GivenRange): Comparable<number> {
-    const keys = rangeOf(range);
+  keysOf(range: CollectionRange): Comparable<number> {
+    const keys = rangeOf(givenRangeOf(range));
     return comparable(range, ({ relation }, operand) => ({
       subject: "keys",
       relation,
@@ -87,13 +88,13 @@ export const compare = {
   /** Compares a key's number of versions, which is the number of writes to the key since it was created. */
   versionOf: metadataOf("count"),
   /** Does the same as `versionOf`, but throws TypeError where it could be mistaken for `keysOf`. */
-  countOf(keys: GivenBytes | GivenRange): Comparable<number> {
+  countOf(keys: GivenKey | CollectionRange): Comparable<number> {
     return comparable(keys, (asked, operand) =>
       unambiguous({ ...asked, subject: "count", operand: checkWhole("count", operand, 0) }),
     );
   },
   /** Compares the id of the key's lease: 16 hexadecimal digits, or 0 for a key without a lease. */
-  leaseOf(keys: GivenBytes | GivenRange): Comparable<string | 0> {
+  leaseOf(keys: GivenKey | CollectionRange): Comparable<string | 0> {
     return comparable(keys, (asked, operand) => ({
       ...asked,
       subject: "lease",
@@ -115,16 +116,16 @@ function unambiguous(comparison: WireComparison): WireComparison {
 }
 
 function metadataOf(subject: "created" | "modified" | "count") {
-  return (keys: GivenBytes | GivenRange): Comparable<number> =>
+  return (keys: GivenKey | CollectionRange): Comparable<number> =>
     comparable(keys, (asked, operand) => ({ ...asked, subject, operand: checkWhole(subject, operand, 0) }));
 }
 
 function comparable<Operand>(
-  given: GivenBytes | GivenRange,
+  given: GivenKey | CollectionRange,
   withOperand: (asked: Asked, operand: Operand) => WireComparison,
 ): Comparable<Operand> {
   if (isRange(given)) checkOptions("compare a range", given, optionsOf.range);
-  const keys = isRange(given) ? rangeOf(given) : keyOf(given);
+  const keys = isRange(given) ? rangeOf(givenRangeOf(given)) : givenKeyOf(given as GivenKey);
   const of = (relation: Asked["relation"]) => (operand: Operand) =>
     new Comparison(withOperand({ keys, relation }, operand));
   return { is: of("equal"), isNot: of("not-equal"), isLess: of("less"), isGreater: of("greater") };

@@ -16,8 +16,8 @@ import { shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { IncrementOptions, PutOptions, WriteOptions } from "../call-options.ts";
+import { type GivenKey, givenKeyOf } from "../collection/array-key.ts";
 import { changeOf, type SendChange } from "./change.ts";
-import { incrementFailure } from "./increment-failure.ts";
 
 /** A change of one key, as a part of a batch. */
 export type BatchChange =
@@ -91,13 +91,9 @@ export class CompoundWrites {
     return this.#putIf({ subject: "modified", relation: "equal", keys: keyOf(key), operand }, value, options);
   }
 
-  async increment(key: GivenBytes, by: bigint | number, options: IncrementOptions): Promise<bigint> {
-    const add = additionOf(keyOf(key), by, options);
-    return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options).catch(
-      (error: unknown) => {
-        throw incrementFailure(error, add);
-      },
-    );
+  async increment(key: GivenKey, by: bigint | number, options: IncrementOptions): Promise<bigint> {
+    const add = additionOf(givenKeyOf(key), by, options);
+    return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options);
   }
 
   async batch(changes: Iterable<BatchChange>, options: PutOptions): Promise<number> {

@@ -2,8 +2,8 @@
  * The lifetime in the options of a call that writes several keys, or that keeps the lifetime of its key. It is for each
  * written key that would otherwise live for ever.
  *
- * An `add` keeps the lifetime of its key, and no comparison sees a time to live. So it becomes a transaction: a new key gets
- * the lifetime at once, and an existing key is read. If that one has no lifetime, a second write gives it one.
+ * No comparison sees a TTL, so an `add` becomes a transaction: a new key gets the lifetime at once, and an existing key is
+ * read. From level 9 on, the `add` itself gives that key a TTL. For any other lifetime, a second write follows.
  */
 
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
@@ -32,14 +32,18 @@ export async function runWithLifetime(
   options: PutOptions,
 ): Promise<RunResult> {
   const lifetime = lifetimeOf(options);
-  const sent = withLifetime(asked, lifetime);
+  const { lease, expiry } = lifetime;
+  const ttlMs =
+    lease === undefined && typeof expiry === "object" && "ttlMs" in expiry ? expiry.ttlMs : undefined;
+  const sent = withLifetime(asked, lifetime, ttlMs);
+  const fallback = ttlMs === undefined ? undefined : withLifetime(asked, lifetime, undefined);
   const read = (payload: ByteReader, { revision, wallMs }: AnswerHead) => ({
     ...decodeTransactionResult(payload, sent),
     source: payload.source,
     revision,
     wallMs,
   });
-  const result = await send(name, changeOf(sent), read, options);
+  const result = await send(name, { ...changeOf(sent), ...(fallback && { fallback }) }, read, options);
   const late: TxnOperation[] = [];
   const asAsked = { ...result, ...unwrapped(asked, result, lifetime, late) };
   try {
@@ -53,14 +57,18 @@ export async function runWithLifetime(
   return asAsked;
 }
 
-function withLifetime(transaction: Transaction, lifetime: PutLifetime): Transaction {
+function withLifetime(
+  transaction: Transaction,
+  lifetime: PutLifetime,
+  ttlMs: number | undefined,
+): Transaction {
   const [ifTrue, ifFalse] = [transaction.ifTrue, transaction.ifFalse].map((operations) => {
     const putKeys = new Set(
       operations.flatMap((each) => (each.type === "put" ? [keyAsMapKey(each.key)] : [])),
     );
     return operations.map((operation): TxnOperation => {
       if (operation.type === "transaction")
-        return { ...operation, transaction: withLifetime(operation.transaction, lifetime) };
+        return { ...operation, transaction: withLifetime(operation.transaction, lifetime, ttlMs) };
       if (operation.type === "put" && !("lease" in operation) && !("expiry" in operation))
         return { ...operation, ...lifetime };
       // Only an `add` needs wrapping, unless the transaction also puts its key: that put sets the TTL and the lease.
@@ -71,7 +79,16 @@ function withLifetime(transaction: Transaction, lifetime: PutLifetime): Transact
         );
       const { key } = operation;
       const ifNew = ifCreated(key, 0, [operation, putOf(key, undefined, lifetime)]);
-      return { type: "transaction", transaction: { ...ifNew, ifFalse: [operation, { type: "get", key }] } };
+      return {
+        type: "transaction",
+        transaction: {
+          ...ifNew,
+          ifFalse: [
+            { ...operation, ttlMs },
+            { type: "get", key },
+          ],
+        },
+      };
     });
   });
   return { ...transaction, ifTrue: ifTrue!, ifFalse: ifFalse! };

@@ -3,15 +3,9 @@ import type { OperationResult, Row } from "../../wire/transaction/transaction-re
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { additionOf, type CounterBounds, checkLimit } from "../arguments/given-numbers.ts";
-import {
-  type GivenRange,
-  isRange,
-  keyOf,
-  rangeOf,
-  rangeToDelete,
-  rangeToScan,
-} from "../arguments/given-range.ts";
+import { isRange, rangeOf, rangeToDelete, rangeToScan } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import { type CollectionRange, type GivenKey, givenKeyOf, givenRangeOf } from "../collection/array-key.ts";
 import { type FoundRecord, RecordOfKey, ScannedRecord } from "../reads/scanned-record.ts";
 import { withRemainingTime } from "../remaining-time.ts";
 import { putOf } from "./compound-writes.ts";
@@ -32,12 +26,12 @@ export interface Previous {
 
 /**
  * Makes the operations of a transaction, for example `operations.put("a", "1")`. They run in order, and each one sees the
- * effects of the earlier ones.
+ * effects of the earlier ones. A key, a prefix or a bound may be an array.
  */
 export const operations = {
   /** Reads a key. The result is its record, or undefined when the key does not exist. */
-  get(key: GivenBytes): Operation<FoundRecord | undefined> {
-    const asked = { type: "get", key: keyOf(key) } as const;
+  get(key: GivenKey): Operation<FoundRecord | undefined> {
+    const asked = { type: "get", key: givenKeyOf(key) } as const;
     return new Operation(asked, recordOf(asked.key));
   },
 
@@ -46,8 +40,8 @@ export const operations = {
    * records have only a key.
    */
   range(
-    range: GivenRange & {
-      readonly after?: GivenBytes | undefined;
+    range: CollectionRange & {
+      readonly after?: GivenKey | undefined;
       readonly limit?: number;
       readonly keysOnly?: boolean;
     },
@@ -55,14 +49,14 @@ export const operations = {
     if (isRange(range)) checkOptions("read the range", range, optionsOf.rangeOperation);
     const reads = range.keysOnly === true ? "keys" : "records";
     return new Operation(
-      { type: "range", range: rangeToScan(range), reads, limit: checkLimit(range.limit) },
+      { type: "range", range: rangeToScan(givenRangeOf(range)), reads, limit: checkLimit(range.limit) },
       ({ rows = [], hasMore = false }, context) => ({ records: recordsOf(rows, context), hasMore }),
     );
   },
 
   /** Counts the keys of a range. */
-  count(range: GivenRange): Operation<number> {
-    const asked = { type: "range", range: rangeOf(range), reads: "count", limit: 0 } as const;
+  count(range: CollectionRange): Operation<number> {
+    const asked = { type: "range", range: rangeOf(givenRangeOf(range)), reads: "count", limit: 0 } as const;
     checkOptions("count", range, optionsOf.range);
     return new Operation(asked, countOf);
   },
@@ -73,18 +67,18 @@ export const operations = {
    * Writes the present value of a key again, so that the key gets a new revision. As with `put`, the key loses its TTL
    * and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
    */
-  touch(key: GivenBytes, lifetime: GivenLifetime = {}): Operation<undefined> {
+  touch(key: GivenKey, lifetime: GivenLifetime = {}): Operation<undefined> {
     checkOptions("touch", lifetime, optionsOf.touchOperation);
-    return new Operation(putOf(keyOf(key), undefined, lifetimeOf(lifetime)), nothing);
+    return new Operation(putOf(givenKeyOf(key), undefined, lifetimeOf(lifetime)), nothing);
   },
 
   /** Sets a key's TTL in ms, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
-  expire(key: GivenBytes, ttlMs: number): Operation<undefined> {
+  expire(key: GivenKey, ttlMs: number): Operation<undefined> {
     return operations.touch(key, { lease: "keep", ttlMs: checkTtl(ttlMs) });
   },
 
   /** Removes a key's TTL, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
-  persist(key: GivenBytes): Operation<undefined> {
+  persist(key: GivenKey): Operation<undefined> {
     return operations.touch(key, { lease: "keep" });
   },
 
@@ -97,9 +91,9 @@ export const operations = {
    * the sum. The whole transaction fails with the code `ErrOutOfBounds` if the sum would be below `min` or above `max`,
    * with `ErrNotNumber` if the value is not a number, and with `ErrOverflow` if the sum does not fit.
    */
-  add(key: GivenBytes, by: bigint | number = 1, bounds: CounterBounds = {}): Operation<bigint> {
+  add(key: GivenKey, by: bigint | number = 1, bounds: CounterBounds = {}): Operation<bigint> {
     checkOptions("add", bounds, optionsOf.addOperation);
-    return new Operation(additionOf(keyOf(key), by, bounds ?? {}), ({ sum }) => sum!);
+    return new Operation(additionOf(givenKeyOf(key), by, bounds ?? {}), ({ sum }) => sum!);
   },
 
   /**
@@ -125,47 +119,47 @@ export const operations = {
 
 /** Sets the value of a key. With `returnsPrevious`, the result is the record that the key had before. */
 function put(
-  key: GivenBytes,
+  key: GivenKey,
   value: GivenBytes,
   options: Previous & GivenLifetime,
 ): Operation<FoundRecord | undefined>;
-function put(key: GivenBytes, value: GivenBytes, options?: GivenLifetime): Operation<undefined>;
+function put(key: GivenKey, value: GivenBytes, options?: GivenLifetime): Operation<undefined>;
 function put(
-  key: GivenBytes,
+  key: GivenKey,
   value: GivenBytes,
   options: { readonly returnsPrevious?: boolean } & GivenLifetime = {},
 ): Operation<FoundRecord | undefined> {
   checkOptions("put", options, optionsOf.putOperation);
   const { returnsPrevious = false } = options;
-  const asked = { type: "put", key: keyOf(key), value: bytesOf(keepBytes("value", value)) } as const;
+  const asked = { type: "put", key: givenKeyOf(key), value: bytesOf(keepBytes("value", value)) } as const;
   return new Operation({ ...asked, returnsPrevious, ...lifetimeOf(options) }, recordOf(asked.key));
 }
 
 /** Deletes a key. The result is whether the key existed or, with `returnsPrevious`, the deleted record. */
-function deleteKey(key: GivenBytes): Operation<boolean>;
-function deleteKey(key: GivenBytes, options: Previous): Operation<FoundRecord | undefined>;
+function deleteKey(key: GivenKey): Operation<boolean>;
+function deleteKey(key: GivenKey, options: Previous): Operation<FoundRecord | undefined>;
 function deleteKey(
-  key: GivenBytes,
+  key: GivenKey,
   options: { readonly returnsPrevious?: boolean } = {},
 ): Operation<boolean | FoundRecord | undefined> {
   checkOptions("delete", options, optionsOf.deleteOperation);
   const { returnsPrevious = false } = options;
-  const asked = { type: "delete", key: keyOf(key), returnsPrevious } as const;
+  const asked = { type: "delete", key: givenKeyOf(key), returnsPrevious } as const;
   return returnsPrevious
     ? new Operation(asked, recordOf(asked.key))
     : new Operation(asked, ({ status }) => status === "OK");
 }
 
 /** Deletes the keys of a range. The result is the number of deleted keys, or with `returnsPrevious`, their records. */
-function deleteRange(range: GivenRange): Operation<number>;
-function deleteRange(range: GivenRange, options: Previous): Operation<readonly ScannedRecord[]>;
+function deleteRange(range: CollectionRange): Operation<number>;
+function deleteRange(range: CollectionRange, options: Previous): Operation<readonly ScannedRecord[]>;
 function deleteRange(
-  range: GivenRange,
+  range: CollectionRange,
   options: { readonly returnsPrevious?: boolean } = {},
 ): Operation<number | readonly ScannedRecord[]> {
   checkOptions("delete", options, optionsOf.deleteOperation);
   const { returnsPrevious = false } = options;
-  const asked = { type: "delete-range", range: rangeToDelete(range), returnsPrevious } as const;
+  const asked = { type: "delete-range", range: rangeToDelete(givenRangeOf(range)), returnsPrevious } as const;
   return returnsPrevious
     ? new Operation(asked, ({ rows = [] }, context) => recordsOf(rows, context))
     : new Operation(asked, countOf);

@@ -37,6 +37,8 @@ export interface QueuedWrite extends Linked<QueuedWrite> {
   isAbandoned: boolean;
   /** True once the caller has got a result or an error. */
   isSettled: boolean;
+  /** True while it only keeps the position of a write to come. */
+  isReserved: boolean;
 }
 
 /** A series of writes from one client. Each write has a sequence number, so that the servers can recognize a retry. */
@@ -50,6 +52,8 @@ export interface Session {
   bornMs: number | undefined;
   nextSequence: number;
   usedAtMs: number;
+  /** True once the servers have refused a change with a fallback for its feature level. */
+  usesFallbacks?: boolean;
 }
 
 /** The callbacks that encode an `WriteAttempt`'s request and handle its reply. `WriteQueue` provides them. */

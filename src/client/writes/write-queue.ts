@@ -8,6 +8,7 @@ import { LinkedList } from "../../lib/linked-list.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { printableQuote } from "../../rpc/printable.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
+import { isCounterStatus } from "../../wire/transaction/counter-failure.ts";
 import { failedCall } from "../call-options.ts";
 import {
   attemptTimeoutMs,
@@ -21,7 +22,8 @@ import { CopyDetector } from "../copy-detector.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { failureOf, KVError, refusalError, resultGone, unchanged, withKey } from "../kv-error.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
-import { changeOf, encodeChange, onlyReads, sizeOf, soleKeyOf } from "./change.ts";
+import { changeOf, encodeChange, fallbackOf, onlyReads, sizeOf, soleKeyOf } from "./change.ts";
+import { transactionCounterError } from "./counter-error.ts";
 import { type QueuedWrite, type Sender, type Session, WriteAttempt } from "./write-attempt.ts";
 
 /**
@@ -35,6 +37,8 @@ interface LeaseTimeReading {
 
 export interface WriteRequest extends Pick<QueuedWrite, "name" | "change" | "read" | "resolve"> {
   readonly timeoutMs: number;
+  /** The result of `reserve`, if the write has a position in the queue already. */
+  readonly reserved?: QueuedWrite | undefined;
 }
 
 export interface WriteQueueOptions {
@@ -149,12 +153,36 @@ export class WriteQueue {
       return undefined;
     }
     const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
-    const write = newWrite(asked, deadlineMs);
+    const { reserved, change, read, resolve } = asked;
+    const write = reserved?.isListed
+      ? Object.assign(reserved, { name, change, read, resolve, deadlineMs, isReserved: false })
+      : this.#add(newWrite(asked, deadlineMs));
+    this.#deadline.watch(deadlineMs);
+    this.#pump();
+    return write;
+  }
+
+  /** Keeps the position of a write whose change is not known yet. Later writes wait until `write` or `release` gets it. */
+  reserve(): QueuedWrite {
+    const asked = {
+      name: "write",
+      change: filler,
+      read: ignore,
+      resolve: ignore,
+      timeoutMs: Number.POSITIVE_INFINITY,
+    };
+    return this.#add(Object.assign(newWrite(asked, asked.timeoutMs), { isRead: false, isReserved: true }));
+  }
+
+  /** Gives up a position, unless a write has taken it. */
+  release(reserved: QueuedWrite): void {
+    if (reserved.isReserved) this.abort(reserved);
+  }
+
+  #add(write: QueuedWrite): QueuedWrite {
     this.#queue.add(write);
     if (!write.isRead) this.#lastChange = write;
     this.#unsent ??= write;
-    this.#deadline.watch(deadlineMs);
-    this.#pump();
     return write;
   }
 
@@ -188,6 +216,7 @@ export class WriteQueue {
     if (this.#pause !== undefined || this.#isClosed) return;
     while (this.#unsent !== undefined && this.#inFlight < this.#window) {
       const write = this.#unsent;
+      if (write.isReserved) return;
       if (this.#inFlight > 0 && this.#inFlightBytes + sizeOf(write.change) > inFlightBytesMax) return;
       if (write.session === undefined) this.#leaveCopiedSession();
       if (write.isRead && write.session === undefined) {
@@ -229,7 +258,8 @@ export class WriteQueue {
     encodeRequestHead(body, toldMs, this.#options.search.isDetour ? mayForward : 0);
     const acknowledged = this.#acknowledged(session);
     const { name, bornMs } = session;
-    const { change, sequence } = attempt.asked;
+    const { sequence } = attempt.asked;
+    const change = (session.usesFallbacks && fallbackOf(attempt.asked.change)) || attempt.asked.change;
     encodeChange(body, change, session === unnumbered ? undefined : { name, sequence, acknowledged, bornMs });
   }
 
@@ -396,6 +426,10 @@ export class WriteQueue {
   #refused(write: QueuedWrite, failure: Failure): void {
     this.#window = 1;
     const session = write.session!;
+    if (failure.code === "ErrLevel" && !session.usesFallbacks && fallbackOf(write.change) !== undefined) {
+      session.usesFallbacks = true;
+      return this.#rewind();
+    }
     if (!mayBeApplied(write)) {
       if (!write.isAbandoned) fail(write, refusalError(failure));
       this.#remove(write);
@@ -408,7 +442,7 @@ export class WriteQueue {
       // The later writes may have been applied too, so they cannot move. They need this number to be used, by either change.
       write.isAbandoned = true;
       write.change = filler;
-      write.read = () => undefined;
+      write.read = ignore;
       this.#rewind();
       return this.#dropAbandoned();
     }
@@ -511,11 +545,14 @@ export function newWrite({ name, change, read, resolve }: WriteRequest, deadline
     openAttempts: 0,
     isAbandoned: false,
     isSettled: false,
+    isReserved: false,
     previous: undefined,
     next: undefined,
     isListed: false,
   };
 }
+
+function ignore(): void {}
 
 function startAnew(write: QueuedWrite): void {
   write.session = undefined;
@@ -537,6 +574,8 @@ export function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answ
   if (reply.status === "OK") settle(write, reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") settle(write, false);
   else if (reply.status === "ErrResultGone") answerWithoutResult(write, reply.revision, reply.rest);
+  else if (isCounterStatus(reply.status) && change.type === "transaction")
+    fail(write, transactionCounterError(name, reply.status, change.transaction, reply.rest));
   else
     fail(
       write,

@@ -2,7 +2,7 @@ import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import type { StoreRecord } from "../../lib/store-record.ts";
 import { noLease } from "../../wire/lease/lease-id.ts";
 import type { RecordComparison, Relation, TxnComparison } from "../../wire/transaction/comparison.ts";
-import { numberIn } from "./decimal-number.ts";
+import { numberIn } from "../../wire/transaction/decimal-number.ts";
 
 /**
  * Returns whether a comparison is true for one key. `record` has at least the subject of the comparison, and is undefined

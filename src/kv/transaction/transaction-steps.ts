@@ -1,7 +1,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
-import { numbersLevel, wideLevel } from "../../wire/feature-level.ts";
+import { counterFailureLevel, numbersLevel, wideLevel } from "../../wire/feature-level.ts";
 import { isInRange, type KeyRange } from "../../wire/key-range.ts";
 import { encodeKeyRecord, type KeyRecord } from "../../wire/key-record.ts";
 import type { Query } from "../../wire/query.ts";
@@ -18,6 +18,13 @@ import {
   visitedKeysMax,
 } from "../../wire/state-limits.ts";
 import type { KeyCountComparison, RecordComparison } from "../../wire/transaction/comparison.ts";
+import {
+  type CounterFailure,
+  encodeCounterFailure,
+  failureFlags,
+  isCounterStatus,
+} from "../../wire/transaction/counter-failure.ts";
+import { addToNumber, exceededBoundOf } from "../../wire/transaction/decimal-number.ts";
 import type { PutExpiry } from "../../wire/transaction/put-operation.ts";
 import type {
   AddOperation,
@@ -41,7 +48,6 @@ import type { AtSequence } from "../state-store.ts";
 import type { RowFilter } from "../store-walk.ts";
 import { type BufferOwner, ChangeBuffer, valueBytesOf } from "./change-buffer.ts";
 import { isRelated, isTrueFor } from "./comparison.ts";
-import { addToNumber } from "./decimal-number.ts";
 import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
 import { type Parts, StoredKeys } from "./stored-keys.ts";
 
@@ -105,6 +111,8 @@ export class TransactionSteps {
   readonly #effortMax: number;
   /** The revision that a query has asked for in vain. */
   #wantedRevision = 0;
+  /** Where the last failure at a number was. Each transaction that it ends adds its position. */
+  #failure: CounterFailure | undefined;
   #selector: Selector | undefined;
 
   constructor(state: ReadState, { wallMs, revision, leaseLimits, effortMax, overdue }: TransactionContext) {
@@ -171,6 +179,9 @@ export class TransactionSteps {
     if (status === "ErrRevision") {
       payload.clear();
       payload.varint(this.#wantedRevision);
+    } else if (this.#failure !== undefined && isCounterStatus(status)) {
+      payload.clear();
+      encodeCounterFailure(payload, this.#failure);
     } else if (status !== "OK") return plainResult(status, revision);
     return { status, revision, payload: payload.length < shortBytes ? payload.copy() : payload.take() };
   }
@@ -197,11 +208,16 @@ export class TransactionSteps {
       const answer = yield* comparison.subject === "keys"
         ? this.#hasKeys(comparison)
         : this.#isTrue(comparison);
-      if (typeof answer === "string") return answer;
+      if (typeof answer === "string") {
+        if (this.#tellsFailure) this.#failure = { flags: 0, positions: [at] };
+        return answer;
+      }
       isTrue = answer;
     }
     payload.u8(isTrue ? 1 : 0);
+    let position = comparisons.length + (isTrue ? 0 : transaction.ifTrue.length) - 1;
     for (const operation of isTrue ? transaction.ifTrue : transaction.ifFalse) {
+      position++;
       const mark = buffer.mark;
       const leaseMark = this.leases.mark;
       const resultAt = payload.length;
@@ -209,7 +225,9 @@ export class TransactionSteps {
       const status = yield* this.#operation(operation);
       if (status === "OK") continue;
       if (hasFailed(operation, status)) {
+        this.#failure?.positions.unshift(position);
         if (!transaction.continuesAfterFailure) return status;
+        this.#failure = undefined;
         buffer.undoTo(mark);
         this.leases.undoTo(leaseMark);
       }
@@ -397,12 +415,26 @@ export class TransactionSteps {
 
   #add(operation: AddOperation): Status {
     const { key, ttlMs } = operation;
-    const sum = addToNumber(this.buffer.get(key), operation);
-    if (typeof sum === "string") return sum;
+    const value = this.buffer.get(key);
+    const sum = addToNumber(value, operation);
+    if (typeof sum === "string") {
+      if (!this.#tellsFailure) return sum;
+      this.#failure = { flags: 0, positions: [] };
+      if (sum !== "ErrOutOfBounds") return sum;
+      const lacksTtl = ttlMs !== undefined && value !== undefined && this.#isEndless(key);
+      this.#failure.flags = exceededBoundOf(value, operation) | (lacksTtl ? failureFlags.lacksTtl : 0);
+      return sum;
+    }
     this.payload.i64(sum.number);
-    const getsTtl =
-      ttlMs !== undefined && this.#leaseOf(key) === undefined && this.#expiresOf(key, "keep") === undefined;
-    return this.#set(key, sum.text, "keep", getsTtl ? { ttlMs } : "keep");
+    return this.#set(key, sum.text, "keep", ttlMs !== undefined && this.#isEndless(key) ? { ttlMs } : "keep");
+  }
+
+  #isEndless(key: Bytes): boolean {
+    return this.#leaseOf(key) === undefined && this.#expiresOf(key, "keep") === undefined;
+  }
+
+  get #tellsFailure(): boolean {
+    return this.#state.featureLevel >= counterFailureLevel;
   }
 
   *#range({ range, reads, limit }: RangeOperation): Steps<Status> {

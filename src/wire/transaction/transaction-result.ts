@@ -18,7 +18,8 @@
  *     end     := 0 | 2                                      2: the range has more keys than the limit of the operation
  *     previous := 0 | 1, record                             the key's old record; 0: there was no such key
  *
- * A transaction that fails with ErrRevision returns the revision that its query wanted, as a varint.
+ * A transaction that fails with ErrRevision returns the revision that its query wanted, as a varint. One that fails at a
+ * number returns what counter-failure.ts describes.
  */
 import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";

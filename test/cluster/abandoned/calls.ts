@@ -170,6 +170,7 @@ const classes = {
       putIfRevision: ofKeys.putIfRevision,
       "putIfRevision that reads first": (numbers, { key }, options) =>
         numbers.putIfRevision(key, 2 ** 60, 1, options),
+      increment: ofKeys.increment,
       update: ofKeys.update,
       modify: ofKeys.modify,
       delete: ofKeys.delete,

@@ -103,7 +103,7 @@ test.each(Object.keys(changes))("each option of %s has one meaning for a TTL", (
     const states = [undefined, {}, { ttlMs: 5 * minute }, { lease }];
     const rows = [
       [{}, ["endless", "endless", "5", "leased"]],
-      [{ ttlMs: minute }, ["1", "1", "refused", "1 leased"]],
+      [{ ttlMs: minute }, ["refused", "refused", "refused", "refused"]],
       [{ ttlMsIfNew: minute }, ["1", "endless", "5", "leased"]],
       [{ renewTtlMs: minute }, ["1", "1", "1", "1 leased"]],
       [{ ttlMs: "keep", lease: "keep" }, ["endless", "endless", "5", "leased"]],
@@ -118,20 +118,16 @@ test.each(Object.keys(changes))("each option of %s has one meaning for a TTL", (
       for (const state of states) {
         await (state ? client.put("a", "1", state) : client.delete("a"));
         const refused = ({ message }) =>
-          /ttlMsIfNew.*renewTtlMs|leave out lease/.test(message) ? "refused" : message;
+          /renewTtlMs.*ttlMsIfNew|leave out lease/.test(message) ? "refused" : message;
         found.push(await changes[name](client, options).then(() => lifetimeOf(client, "a"), refused));
       }
       expect(found, Object.keys(options).join()).toEqual(expected);
     }
     await client.put("a", "1", { ttlMs: 5 * minute });
     const { expires } = await client.getRecord("a");
-    await changes[name](client, { expires });
-    for (const wrong of [
-      { expires: expires + 1 },
-      { ttlMsIfNew: 1 },
-      { renewTtl: minute },
-      { ttlMsIfNew: minute, renewTtlMs: minute },
-    ])
+    await changes[name](client, { expires: expires + minute });
+    expect(await lifetimeOf(client, "a")).toBe("6");
+    for (const wrong of [{ ttlMsIfNew: 1 }, { renewTtl: minute }, { ttlMsIfNew: minute, renewTtlMs: minute }])
       expect(await errorOf(changes[name](client, wrong))).toBeInstanceOf(TypeError);
   })(),
 );
@@ -140,12 +136,51 @@ test(
   "rename moves a TTL, and replaces it only with renewTtlMs",
   onStage(async ({ client }) => {
     await client.put("a", "1");
-    await client.rename("a", "b", { ttlMs: 5 * minute });
-    expect((await errorOf(client.rename("b", "c", { ttlMs: minute }))).message).toContain("renewTtlMs");
+    expect((await errorOf(client.rename("a", "b", { ttlMs: minute }))).message).toContain("renewTtlMs");
+    await client.rename("a", "b", { renewTtlMs: 5 * minute });
     await client.rename("b", "c");
     expect(await lifetimeOf(client, "c")).toBe("5");
     await client.rename("c", "d", { renewTtlMs: minute });
     expect(await lifetimeOf(client, "d")).toBe("1");
+  }),
+);
+
+test(
+  "rename of a transaction moves the stored text and the lifetime, also after the function's own writes",
+  onStage(async ({ client }) => {
+    const lease = await client.lease({ ttlMs: 10 * minute });
+    const rows = [
+      [{ ttlMs: 5 * minute, lease }, () => {}, "5 leased", " 1"],
+      [{}, () => {}, "endless", " 1"],
+      [{ ttlMs: 5 * minute }, (tx) => tx.put("a", "2", { ttlMs: "keep" }), "5", "2"],
+      [{}, (tx) => tx.put("a", "2", { ttlMs: "keep" }), "endless", "2"],
+      [{}, (tx) => [tx.delete("a"), tx.increment("a", 3, { ttlMs: minute })], "1", "3"],
+    ];
+    for (const [lifetime, before, expected, value] of rows) {
+      await client.put("a", " 1", lifetime);
+      await client.put("b", "old", { ttlMs: 9 * minute });
+      const results = await client.transact(async (tx) => {
+        before(tx);
+        return Promise.all([
+          tx.rename("a", "b"),
+          tx.rename("a", "b", { overwrite: true }),
+          tx.rename("a", "c"),
+        ]);
+      });
+      expect(results).toEqual([false, true, false]);
+      expect([await client.count(), await client.get("b"), await lifetimeOf(client, "b")]).toEqual([
+        1,
+        value,
+        expected,
+      ]);
+    }
+    const dropping = client.transact((tx) => tx.rename("b", "c").then(() => tx.put("c", "")));
+    expect((await errorOf(dropping)).message).toContain("remove the key's TTL");
+    expect((await errorOf(client.transact((tx) => void tx.rename("b", "c")))).message).toContain(
+      "await each",
+    );
+    await client.transact((tx) => tx.rename("b", "c", { renewTtlMs: 2 * minute }));
+    expect(await lifetimeOf(client, "c")).toBe("2");
   }),
 );
 

@@ -28,8 +28,8 @@ test(
       ["ttlMs", () => client.putIfAbsent("a", "1", { ttl: 30 })],
       ["ttlMs", () => client.compareAndSet("kept", "1", "2", { ttl: 30 })],
       ["ttlMs", () => client.increment("a", 1, { ttl: 30 })],
-      ["ttlMs", () => client.update("a", () => "1", { ttl: 30 })],
-      ["ttlMs", () => client.rename("kept", "a", { ttl: 30 })],
+      ["renewTtlMs", () => client.update("a", () => "1", { ttl: 30 })],
+      ["renewTtlMs", () => client.rename("kept", "a", { ttl: 30 })],
       ["ttlMs", () => client.batch([{ type: "put", key: "a", value: "1", ttl: 30 }])],
       ["ttlMs", () => client.transaction({ ttl: 30 })],
       ["ttlMs", () => client.transaction().then(operations.put("a", "1")).run({ ttl: 30 })],
@@ -82,7 +82,7 @@ test(
     try {
       const lock = await client.lock("l", { ttlMs: minute, waitMs: 10 });
       await client.put("a", "1", { ttl: undefined });
-      await client.update("a", () => "2", { whileHeld: lock, ttlMs: minute });
+      await client.update("a", () => "2", { whileHeld: lock, renewTtlMs: minute });
       await client.rename("a", "b", { overwrite: true });
       await client.lease({ ttlMs: minute });
       for await (const _ of client.follow({ key: "b", previous: true, progress: true })) break;

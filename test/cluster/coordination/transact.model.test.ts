@@ -1,6 +1,14 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { drawRead, drawWrite, modelStep, nameOf, runStep } from "../../faults/sim/transact/model.ts";
+import {
+  compoundKeys,
+  drawCompound,
+  drawRead,
+  drawWrite,
+  modelStep,
+  nameOf,
+  runStep,
+} from "../../faults/sim/transact/model.ts";
 import { repetitions } from "../../support/repetitions.ts";
 import { seeds } from "../../support/seed.ts";
 import { onStage } from "./stage.ts";
@@ -25,8 +33,15 @@ for (const seed of seeds(repetitions(6, 60)))
           for (let left = prng.int(1, 30); left > 0; left--) {
             // Two such values fill a page.
             const value = `v${++values}${seed % 2 === 0 && prng.chance(1, 25) ? " ".repeat(140_000) : ""}`;
-            const step = prng.chance(1, 2) ? drawRead(prng, keys) : drawWrite(prng, keys, value);
-            expect(await runStep(tx, step), JSON.stringify(step).slice(0, 200)).toEqual(
+            const drawn = prng.chance(1, 2)
+              ? drawRead(prng, [...keys, ...compoundKeys])
+              : drawWrite(prng, keys, value);
+            // A collection needs a prefix of text.
+            const step =
+              typeof prefix === "string" && prng.chance(1, 3)
+                ? drawCompound(prng, keys, nameOf(value))
+                : drawn;
+            expect(await runStep(tx, step, space), JSON.stringify(step).slice(0, 200)).toEqual(
               modelStep(model, step),
             );
           }

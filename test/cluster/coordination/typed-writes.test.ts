@@ -26,12 +26,12 @@ const writeBacks = {
 
 for (const [name, writeBack] of Object.entries(writeBacks)) {
   test(
-    `after ${name}, a put that would apply a transform again or drop a field needs replace`,
+    `after ${name}, a put that would apply a transform again needs replace`,
     onStage(async ({ client }) => {
       const items = client.collection("items/", Item);
       for (const [stored, cause] of [
         ['{"price":2500,"stock":9}', "transforms a second time"],
-        ['{"price":0,"stock":9,"supplier":"north"}', 'the stored field "supplier"'],
+        ['{"price":2500,"stock":9,"supplier":"north"}', "transforms a second time"],
       ]) {
         await client.put("items/a", stored);
         const error = await errorOf(writeBack(client, items, sell));
@@ -39,6 +39,66 @@ for (const [name, writeBack] of Object.entries(writeBacks)) {
         expect(error.message).toMatch(new RegExp(`"items/a".*${cause}.*modify.*{replace: true}`));
         await writeBack(client, items, () => ({ price: 1, stock: 2, supplier: "south" }), { replace: true });
         expect(await client.get("items/a")).toBe('{"price":1,"stock":2}');
+      }
+    }),
+  );
+
+  test(
+    `after ${name}, a put changes only what the program has changed`,
+    onStage(async ({ client }) => {
+      const cases = [
+        [z.coerce.date(), '"2027-01-01T00:00:00Z"'],
+        [z.array(z.coerce.date()), '["2027-01-01T00:00:00.123456+02:00"]'],
+        [
+          z
+            .string()
+            .nullish()
+            .transform((text) => text ?? ""),
+          "null",
+        ],
+        [z.url({ normalize: true }), '"https://a.org"'],
+        [z.coerce.string(), "1234567890123456789"],
+        [z.object({ city: z.string() }), '{"newer":{"id":1234567890123456789},"city":"x"}'],
+      ];
+      for (const [x, text] of cases) {
+        await client.put("items/a", `{"x":${text},"stock":9,"gone":1}`);
+        const items = client.collection(
+          "items/",
+          z.object({ stock: z.number(), gone: z.number().optional(), x }),
+        );
+        await writeBack(client, items, ({ gone: _, ...item }) => ({ ...sell(item), password: "p" }));
+        expect(await client.get("items/a")).toBe(`{"x":${text},"stock":8}`);
+      }
+    }),
+  );
+
+  test(
+    `after ${name}, a put is refused where a merge could lose or misplace a stored field`,
+    onStage(async ({ client }) => {
+      const Home = z.object({ city: z.string(), since: z.coerce.date().optional() });
+      const Card = z.discriminatedUnion("t", [
+        z.object({ t: z.literal("a") }),
+        z.object({ t: z.literal("b"), pin: z.number().optional() }),
+      ]);
+      const schema = z.object({ list: z.array(Home), from: Home, to: Home, card: Card }).partial();
+      const append = ({ list }) => ({ list: [...list, { city: "y" }] });
+      const cases = [
+        [{ list: [{ city: "x", newer: 1 }] }, append, /"newer".*array that has changed/],
+        [{ list: [{ city: "x", since: "2027-01-01T00:00:00Z" }] }, append, /"since".*array that has changed/],
+        [
+          { from: { city: "x", newer: 1 }, to: { city: "y" } },
+          ({ from, to }) => ({ from: to, to: from }),
+          /has moved/,
+        ],
+        [{ from: { city: "x", newer: 1 } }, ({ from }) => ({ list: [from] }), /has moved/],
+        [{ card: { t: "a", pin: 1 } }, () => ({ card: { t: "b" } }), /read differently/],
+      ];
+      for (const [stored, next, cause] of cases) {
+        await client.putJson("items/a", stored);
+        expect((await errorOf(writeBack(client, client.collection("items/", schema), next))).message).toMatch(
+          cause,
+        );
+        expect(await client.getJson("items/a")).toEqual(stored);
       }
     }),
   );
@@ -345,9 +405,7 @@ test.each([
       shape.transform(({ nick }) => ({ nick })),
     );
     await users.put("a", { ...value, password: "p" });
-    expect((await errorOf(writeBacks.get(client, users, (user) => user))).message).toContain(
-      "drop the stored field",
-    );
+    await writeBacks.get(client, users, (user) => user);
     expect(await client.getJson("a/a")).toEqual(value);
   })(),
 );
@@ -368,7 +426,9 @@ test(
     await lists.modify("a", (list) => [b, ...list]);
     expect(await client.getJson("a/a")).toEqual([{ t: "b" }, a, { t: "b" }]);
     await client.putJson("a/a", [a, b]);
-    expect((await errorOf(writeBacks.get(client, lists, (list) => list))).message).toContain('field "token"');
+    expect((await errorOf(writeBacks.get(client, lists, (list) => list.reverse()))).message).toContain(
+      'field "token"',
+    );
   }),
 );
 
@@ -403,13 +463,11 @@ test(
       for (const next of [(item) => item, sell])
         for (const to of [open, done])
           for (const deletes of ["before", "after"])
-            expect((await errorOf(move(next, to, deletes))).message).toContain(
-              "tx.put(to, await tx.get(from))",
-            );
+            expect((await errorOf(move(next, to, deletes))).message).toContain("tx.rename(from, to)");
       await move(() => ({ price: 700, stock: 9 }), done, "never");
       await move(sell, done, "never", { replace: true });
       await client.transact(async (tx) => {
-        tx.put("done/b", await tx.get("open/a"));
+        await tx.rename("open/a", "done/b", { overwrite: true });
         await tx.collection(done).modify("b", sell);
       });
       expect(await client.get("done/b")).toBe(stored.replace("9", "8"));
@@ -431,5 +489,131 @@ test(
       await client.put("a/a", `[1,${digits}]`);
       expect(await errorOf(values.modify("a", (list) => list.slice(1)))).toBeInstanceOf(TypeError);
     }
+  }),
+);
+
+const Account = z.object({ balance: z.number() });
+
+test(
+  "a value that equals another key's output counts as moved only if that key goes, or if it would be merged",
+  onStage(async ({ client }) => {
+    const accounts = client.collection("a/", Account);
+    const [ada, bob] = ['{"balance":100,"old":1}', '{"balance":5}'];
+    const rows = [
+      [(view) => view.put("new", { balance: 100 }), [ada, bob, '{"balance":100}']],
+      [(view) => view.put("bob", { balance: 100 }), [ada, '{"balance":100}']],
+      [(view) => view.put("ada", { balance: 6 }), ['{"balance":6,"old":1}', bob]],
+      [(view) => view.put("ada", { balance: 5 })],
+      [(view) => [view.put("bob", { balance: 100 }), view.put("ada", { balance: 5 })]],
+      ...[
+        (view) => view.delete("ada"),
+        (view) => view.deleteRange({ prefix: "ad" }),
+        (view) => view.put("ada", { balance: 0 }, { replace: true }),
+      ].flatMap((remove) => [
+        [(view) => [remove(view), view.put("new", { balance: 100 })]],
+        [(view) => [view.put("new", { balance: 100 }), remove(view)]],
+      ]),
+      [(view) => [view.delete("ada"), view.put("ada", { balance: 1 })]],
+      [(view) => [1, 2].map((balance) => view.put("ada", { balance })), ['{"balance":2,"old":1}', bob]],
+      [
+        async (view) => (await view.rename("ada", "new")) && view.put("new", { balance: 7 }),
+        [bob, '{"balance":7,"old":1}'],
+      ],
+    ];
+    for (const [write, expected] of rows) {
+      await client.batch([
+        { type: "put", key: "a/ada", value: ada },
+        { type: "put", key: "a/bob", value: bob },
+        { type: "delete", key: "a/new" },
+      ]);
+      const call = client.transact(async (tx) => {
+        await tx.collection(accounts).getMany(["ada", "bob"]);
+        await write(tx.collection(accounts));
+      });
+      if (expected === undefined) expect(await errorOf(call), `${write}`).toBeInstanceOf(TypeError);
+      else await call;
+      expect((await client.scan().toArray()).map(({ valueText }) => valueText)).toEqual(
+        expected ?? [ada, bob],
+      );
+    }
+  }),
+);
+
+test(
+  "modify stores an unknown field only with a value that it or its transaction has read",
+  onStage(async ({ client }) => {
+    const lists = client.collection("l/", z.object({ cards: z.array(z.object({ id: z.number() })) }));
+    const card = { id: 1, note: "newer" };
+    await client.putJson("l/todo", { cards: [card], password: "old" });
+    await lists.modify("todo", (list) => ({ ...list, password: "new" }));
+    const changing = lists.modify("todo", () => ({ cards: [{ ...card, note: "other" }] }));
+    expect((await errorOf(changing)).message).toMatch(/item of an array.*"note"/);
+    const signups = client.collection("s/", z.object({ token: z.string() }));
+    await signups.put("1", { token: "secret" });
+    await client.transact(async (tx) => {
+      const signup = await tx.collection(signups).get("1");
+      let moved;
+      await tx.collection(lists).modify("todo", (list) => {
+        moved = list.cards.pop();
+        return list;
+      });
+      await tx.collection(lists).modify("done", () => ({ cards: [moved], password: "new", ...signup }));
+    });
+    expect([await client.getJson("l/todo"), await client.getJson("l/done")]).toEqual([
+      { cards: [], password: "old" },
+      { cards: [card] },
+    ]);
+  }),
+);
+
+test.each([(value) => ({ ...value }), structuredClone])(
+  "a put behind a preprocess that copies its input stores no stripped field, and each declared one: %#",
+  (copy) =>
+    onStage(async ({ client }) => {
+      const shape = {
+        nick: z.string().refine(Boolean),
+        more: z.unknown(),
+        home: z.object({ city: z.string() }),
+      };
+      const value = { nick: "al", more: { nick: "a", b: 1 }, home: { city: "x" } };
+      const body = { ...value, password: "p", home: { city: "x", code: 1 } };
+      const store = async (object) => {
+        const schema = z.preprocess(
+          (given) => copy(given),
+          object.transform(({ nick, home }) => ({ nick, home })),
+        );
+        await client.collection("a/", schema).put("1", body);
+        return client.getJson("a/1");
+      };
+      expect(await store(z.object(shape))).toEqual(value);
+      expect((await store(z.looseObject(shape))).password).toBe("p");
+    })(),
+);
+
+test(
+  "an empty array does not count as the empty object that was read",
+  onStage(async ({ client }) => {
+    const items = client.collection("a/", z.object({ x: z.unknown() }));
+    await client.put("a/a", '{"x":{},"newer":1}');
+    await writeBacks.get(client, items, () => ({ x: [] }));
+    expect(await client.get("a/a")).toBe('{"x":[],"newer":1}');
+  }),
+);
+
+test(
+  "putIfRevision keeps its position among the client's writes while it reads, and frees it if it fails",
+  onStage(async ({ client }) => {
+    const accounts = client.collection("a/", Account);
+    const revision = await accounts.put("a", { balance: 1 });
+    const [before, isWritten, invalid, after] = await Promise.all([
+      client.put("before", ""),
+      accounts.putIfRevision("a", { balance: 2 }, revision),
+      errorOf(accounts.putIfRevision("b", { balance: "2" }, revision)),
+      client.put("after", ""),
+    ]);
+    expect([isWritten, invalid.code]).toEqual([true, "NotValid"]);
+    expect([before, (await accounts.getEntry("a")).revision, after]).toEqual(
+      [1, 2, 3].map((at) => revision + at),
+    );
   }),
 );

@@ -275,6 +275,12 @@ test("four workers apply each job's effects once, also when two run the same job
   for (const worker of workers) await worker.stop();
 });
 
+test("the queue adds no job beyond the quota of its address", async () => {
+  const { client, start } = await siteOf(ways.node);
+  expect(await start("queue", "bob@b", ...Array(6).fill("ada@a")).child.exited).toBe(1);
+  expect([await client.count({ prefix: "mail/jobs/" }), await client.get("quota/ada@a")]).toEqual([6, "5"]);
+});
+
 test("the inventory keeps its index, and its limit when programs run at once", async () => {
   const cluster = await Cluster.start({ nodes: 1 });
   const inventory = (...args) =>

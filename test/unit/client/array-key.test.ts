@@ -1,8 +1,14 @@
 // Goal: array keys keep their stored format, their order and their separation.
 import { expect, test } from "bun:test";
-import { type ArrayKey, encodeKey, encodePrefix } from "../../../src/client/collection/array-key.ts";
+import {
+  type ArrayKey,
+  decodeKey,
+  encodeKey,
+  encodePrefix,
+} from "../../../src/client/collection/array-key.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { eachSeed } from "../../support/seed.ts";
+import vectors from "../../support/vectors/array-keys.json" with { type: "json" };
 
 type Part = ArrayKey[number];
 
@@ -85,4 +91,25 @@ test("an empty array is a prefix but no key, and a hole is no part", () => {
   expect(encodePrefix([])).toBe("");
   expect(() => encodeKey([])).toThrow("at least one part");
   expect(() => encodeKey(new Array(1))).toThrow("undefined at index 0");
+});
+
+test("the shared test vectors hold in both directions", () => {
+  const partsOf = (parts) =>
+    parts.map((part) => (part.integer ? BigInt(part.integer) : part.date ? new Date(part.date) : part));
+  for (const { parts, key } of vectors.keys) {
+    expect([encodeKey(partsOf(parts)), encodePrefix(partsOf(parts))]).toEqual([key, `${key}/`]);
+    expect(decodeKey(key).map(identityOf)).toEqual(partsOf(parts).map(identityOf));
+  }
+  const ascending = vectors.ascending.map((parts) => encodeKey(partsOf(parts)));
+  expect(ascending.toSorted(byBytes)).toEqual(ascending);
+  for (const parts of [...vectors.invalidArrays, "a"]) expect(() => encodeKey(parts)).toThrow(TypeError);
+  for (const key of vectors.invalidKeys) expect(() => decodeKey(key)).toThrow("Cannot decode the key");
+});
+
+test("decoding returns the parts, with a number for each safe integer", () => {
+  eachSeed(300, (prng) => {
+    const parts = listOf(prng.int(1, 4), () => randomPart(prng));
+    const isSafe = (part: Part) => typeof part === "bigint" && Number.isSafeInteger(Number(part));
+    expect(decodeKey(encodeKey(parts))).toEqual(parts.map((part) => (isSafe(part) ? Number(part) : part)));
+  });
 });

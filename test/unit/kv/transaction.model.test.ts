@@ -7,6 +7,7 @@ import { encodeCommand } from "../../../src/wire/command.ts";
 import { nobody, type SessionStamp } from "../../../src/wire/command-head.ts";
 import { rangeOfPrefix } from "../../../src/wire/key-range.ts";
 import type { LogCommand } from "../../../src/wire/log-command.ts";
+import { decodeCounterFailure } from "../../../src/wire/transaction/counter-failure.ts";
 import type { Transaction } from "../../../src/wire/transaction/transaction.ts";
 import { decodeTransactionResult } from "../../../src/wire/transaction/transaction-result.ts";
 import { eachSeed } from "../../support/seed.ts";
@@ -37,7 +38,10 @@ function checkResult(model: TransactionModel, transaction: Transaction, result: 
   expect(result.revision).toBe(model.revision);
   if (typeof wanted === "string") {
     expect(result.status).toBe(wanted);
-    expect(result.payload).toHaveLength(0);
+    // From level 10 on, a failure at a number says where it was.
+    const { part } = decodeCounterFailure(result.payload, transaction) ?? {};
+    if (part === undefined) expect(result.payload).toHaveLength(0);
+    else expect(part.type ?? part.subject).toMatch(/^(add|number)$/);
     return;
   }
   expect(result.status).toBe("OK");

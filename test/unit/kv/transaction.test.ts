@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
+import { SessionTable } from "../../../src/kv/session-table.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { type Bytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
@@ -320,6 +321,21 @@ test("a duplicate gets the original payload, or hears that it is gone, and no ot
     plainResult("ErrSessionEnded", 3),
   );
   expect(machine.admit(stamp(2), 8)).toEqual({ kind: "refuse", status: "ErrSessionEnded" });
+});
+
+test("a failure at a number says where only from level 10 on, and stays a failure when its payload is dropped", () => {
+  const failing = transactionOf(put("a", "x"), { type: "add", key: toUtf8("a"), by: 1n });
+  for (const [level, payload] of [
+    [9, []],
+    [10, [0, 1]],
+  ]) {
+    const machine = new StateMachine(new MapStore(), 0);
+    applyWhole(machine, 1, featureLevelCommand(level));
+    expect([...applyWhole(machine, 2, encoded(failing)).payload]).toEqual(payload);
+  }
+  const table = new SessionTable({ read: () => new Uint8Array(), write() {} }, 0, 10, 0);
+  table.record(stamp(1), 0, 1, t0, { status: "ErrNotNumber", revision: 1, payload: Uint8Array.of(0, 1) });
+  expect(table.admit(stamp(1), 0, t0)).toEqual({ kind: "duplicate", result: plainResult("ErrNotNumber", 1) });
 });
 
 test("the hash differs when replicas returned other results, or changed other keys or values", () => {

@@ -39,9 +39,14 @@ describe(`the binary keeps from ${previousRelease}`, () => {
 });
 
 /** The changelog has an upgrade step for each of these. */
-const intendedBreaks = ["address", "env", "hello", "options"].map(
-  (name) => `kvraft: ClientEnd(${name}) is removed`,
-);
+const intendedBreaks = [
+  ...["address", "env", "hello", "options"].map((name) => `kvraft: ClientEnd(${name}) is removed`),
+  "kvraft: clientEndsOf(env) is no longer { readonly clock: Clock; readonly net: Dialer; readonly holder?: (() => string) | undefined; }",
+  "kvraft: makeKVClient(options).env.net.connect is removed",
+  "kvraft: type ClientEnv.net.connect is removed",
+  "kvraft: makeKVClient().namespace().collection().modify(options).ttlMs is no longer number",
+  "kvraft: type ModifiedLifetime.ttlMs is no longer number",
+];
 const withdrawnMembers = {
   ClientEnd: [
     ...["abandonLeaderCalls", "beginMessage", "call", "check", "connect", "credentials"],

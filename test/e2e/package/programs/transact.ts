@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import {
   type ActiveTransaction,
+  decodeKey,
   type KeySpace,
   makeKVClientFromEnv,
   type NewTransaction,
@@ -43,6 +44,19 @@ async function record(tx: ActiveTransaction): Promise<void> {
 
 const banks = clients.map((client) => client.namespace(prefix));
 await Promise.all(banks.flatMap((bank) => Array.from({ length: 8 }, () => transfer(bank))));
+const [jobs, quota] = [banks[0]!.collection(["jobs"], Account), banks[0]!.collection(["quota"], z.number())];
+await banks[0]!.transact(async (tx) => {
+  tx.collection(quota).increment(["ada"], 1, { max: 1, ttlMs: 600_000 });
+  tx.collection(jobs).put(["due", new Date(0), 7], { balance: 0 });
+  for await (const { key } of tx.collection(jobs).scan({ prefix: ["due"] })) {
+    const [, due, id] = decodeKey<[string, Date, number]>(key);
+    assert.ok(await tx.collection(jobs).rename(key, ["running", due.getTime() + id]));
+  }
+});
+assert.deepEqual([await quota.increment(["ada"]), (await jobs.get(["running", 7]))?.balance], [2n, 0]);
+// @ts-expect-error: a number could mean ttlMsIfNew or renewTtlMs.
+const ambiguous = quota.modify("ada", () => 1, { ttlMs: 1000 });
+await assert.rejects(ambiguous, TypeError);
 const accounts = banks[0]!.collection("accounts/", Account);
 const entries = await banks[0]!.transact((tx) => tx.collection(accounts).scan({ reverse: true }).toArray());
 console.log(

@@ -1,5 +1,6 @@
 /** Random steps of a transaction, how to run them on `tx`, and what they do to a plain map. */
-import type { ActiveTransaction } from "../../../../src/client/kv-client.ts";
+import { z } from "zod";
+import type { ActiveTransaction, KeySpace } from "../../../../src/client/kv-client.ts";
 import type { Prng } from "../../../../src/env/prng.ts";
 
 export type State = ReadonlyMap<string, string>;
@@ -25,6 +26,9 @@ export type Step =
     }
   | { readonly type: "put"; readonly key: string; readonly value: string; readonly options?: object }
   | { readonly type: "delete"; readonly key: string }
+  | { readonly type: "increment"; readonly key: string; readonly by: number; readonly ttlMs?: number }
+  | { readonly type: "rename"; readonly from: string; readonly to: string; readonly overwrite: boolean }
+  | { readonly type: "swap" }
   | { readonly type: "deleteRange"; readonly range: Range };
 
 /** A step, with what the function has got from it. */
@@ -35,7 +39,15 @@ export interface Done {
   isAnswered: boolean;
 }
 
-export const isWrite = ({ type }: Step) => ["put", "delete", "deleteRange"].includes(type);
+export const isWrite = ({ type }: Step) => !["get", "getMany", "count", "scan"].includes(type);
+
+/** These keys lie among the others, but have values of their own kind. */
+const [counterKeys, typedKeys] = [
+  ["a/1n", "b/n"],
+  ["b/t1", "b/t2"],
+];
+export const compoundKeys = [...counterKeys, ...typedKeys];
+const Typed = z.object({ name: z.string() });
 
 /** Values begin with a unique name. Some have padding, so that scans take several pages. */
 export const nameOf = (value: string | undefined) => value?.split(" ", 1)[0] ?? null;
@@ -78,8 +90,53 @@ export function drawWrite(prng: Prng, keys: readonly string[], value: string, op
   return prng.chance(1, 4) ? { type: "delete", key } : { type: "put", key, value, options };
 }
 
-export async function runStep(tx: ActiveTransaction, step: Step): Promise<unknown> {
+/** A step with a counter, a rename or a typed key. Some read before they write, so no other step may run meanwhile. */
+export function drawCompound(prng: Prng, keys: readonly string[], name: string): Step {
+  const [counter, typed] = [prng.pick(counterKeys), prng.pick(typedKeys)];
+  const increment = { type: "increment", key: counter, by: prng.int(0, 9) - 3 } as const;
+  return prng.pick<Step>([
+    increment,
+    increment,
+    { ...increment, ttlMs: 60_000 },
+    { type: "put", key: counter, value: `${prng.int(0, 99)}` },
+    { type: "delete", key: counter },
+    { type: "rename", from: prng.pick(keys), to: prng.pick(keys), overwrite: prng.chance(1, 2) },
+    { type: "rename", from: counterKeys[0], to: counterKeys[1], overwrite: true },
+    { type: "put", key: typed, value: JSON.stringify({ name }) },
+    { type: "put", key: typed, value: JSON.stringify({ name, newer: name }) },
+    { type: "swap" },
+    { type: "swap" },
+  ]);
+}
+
+/** Swaps the outputs of two typed keys. If that is refused, it swaps their texts. So only a silent loss breaks the model. */
+async function swap(tx: ActiveTransaction, space: KeySpace): Promise<void> {
+  const [view, lifetime] = [
+    tx.collection(space.collection("", Typed)),
+    { ttlMs: "none", lease: "none" } as const,
+  ];
+  const texts = (await tx.getMany(typedKeys)).map((record) => record?.valueText);
+  if (texts.includes(undefined)) return;
+  const outputs = await view.getMany(typedKeys);
+  try {
+    // In the other order, the first put would pass, and make a later deletion of its source throw.
+    for (const at of texts[0].includes("newer") ? [0, 1] : [1, 0])
+      view.put(typedKeys[at], outputs[1 - at], lifetime);
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    for (const [at, key] of typedKeys.entries()) tx.put(key, texts[1 - at], lifetime);
+  }
+}
+
+/** `space` has the prefix of `tx`. */
+export async function runStep(tx: ActiveTransaction, step: Step, space: KeySpace): Promise<unknown> {
   switch (step.type) {
+    case "increment":
+      return tx.increment(step.key, step.by, { ttlMs: step.ttlMs });
+    case "rename":
+      return tx.rename(step.from, step.to, { overwrite: step.overwrite });
+    case "swap":
+      return swap(tx, space);
     case "get":
       return nameOf(await tx.get(step.key));
     case "getMany":
@@ -108,6 +165,20 @@ export function modelStep(map: Map<string, string>, step: Step): unknown {
   if (step.type === "getMany") return step.keys.map((key) => map.get(key) ?? null);
   if (step.type === "put") return void map.set(step.key, nameOf(step.value));
   if (step.type === "delete") return void map.delete(step.key);
+  if (step.type === "increment") return void map.set(step.key, `${Number(map.get(step.key) ?? 0) + step.by}`);
+  if (step.type === "rename") {
+    const value = map.get(step.from);
+    if (value === undefined || (map.has(step.to) && !step.overwrite)) return false;
+    map.delete(step.from);
+    map.set(step.to, value);
+    return true;
+  }
+  if (step.type === "swap") {
+    const values = typedKeys.map((key) => map.get(key));
+    if (!values.includes(undefined))
+      for (const [at, key] of typedKeys.entries()) map.set(key, values[1 - at]);
+    return undefined;
+  }
   const { prefix = "", start = "", end } = step.range;
   const keys = [...map.keys()]
     .filter((key) => key.startsWith(prefix) && key >= start && (end === undefined || key < end))

@@ -6,7 +6,17 @@ import { KVError } from "../../../../src/client/kv-client.ts";
 import { Prng } from "../../../../src/env/prng.ts";
 import { type RecordedCall, SerializabilityChecker } from "./checker.ts";
 import { SimCluster } from "./cluster.ts";
-import { type Done, drawRead, drawWrite, isWrite, nameOf, runStep, type Step } from "./model.ts";
+import {
+  compoundKeys,
+  type Done,
+  drawCompound,
+  drawRead,
+  drawWrite,
+  isWrite,
+  nameOf,
+  runStep,
+  type Step,
+} from "./model.ts";
 
 const faultyMs = 5000;
 const [dataPrefix, markPrefix] = ["data/", "marks/"];
@@ -34,10 +44,13 @@ export class TransactWorld {
   readonly #prng: Prng;
   readonly #keys: string[];
   readonly #hasLargeValues: boolean;
+  readonly #hasCompoundSteps: boolean;
   #values = 0;
   #isOver = false;
 
-  constructor(seed: number) {
+  /** Without `hasCompoundSteps`, the functions make no increments, renames and swaps. */
+  constructor(seed: number, hasCompoundSteps = true) {
+    this.#hasCompoundSteps = hasCompoundSteps;
     const prng = new Prng(seed);
     this.#prng = prng;
     const perMille = prng.pick([0, 0, 5]);
@@ -170,12 +183,15 @@ export class TransactWorld {
       const run = async (step: Step) => {
         const done: Done = { step, isAnswered: false };
         attempt.steps.push(done);
-        done.result = await runStep(data, step);
+        done.result = await runStep(data, step, client.namespace(dataPrefix));
         done.isAnswered = true;
       };
-      const draw = () => (onlyReads || prng.chance(3, 5) ? drawRead(prng, this.#keys) : this.#drawWrite());
+      const readKeys = this.#hasCompoundSteps ? [...this.#keys, ...compoundKeys] : this.#keys;
+      const draw = () => (onlyReads || prng.chance(3, 5) ? drawRead(prng, readKeys) : this.#drawWrite());
       for (let rounds = prng.int(1, 3); rounds > 0; rounds--) {
         await Promise.all(Array.from({ length: prng.pick([1, 1, 1, 2, 3]) }, () => run(draw())));
+        if (this.#hasCompoundSteps && !onlyReads && prng.chance(1, 2))
+          await run(drawCompound(prng, this.#keys, `v${++this.#values}`));
         if (prng.chance(1, 4)) await sleep(prng.int(0, 30));
       }
       if (!onlyReads) await run(this.#drawWrite());

@@ -23,7 +23,7 @@ test(`the histories of random transactions are strictly serializable (from SEED=
 }, 900_000);
 
 test("a read that meets a compaction after the deadline does not hide the error Deadline", () => {
-  expect(() => new TransactWorld(276024087).run()).not.toThrow();
+  expect(() => new TransactWorld(276024087, false).run()).not.toThrow();
 });
 
 test("the checker finds each deliberate fault", async () => {

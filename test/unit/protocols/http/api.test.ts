@@ -124,6 +124,12 @@ test("a transaction has the JSON of kvraft txn", async () => {
   expect([failed.status, failed.json.error.code]).toEqual([409, "ErrNotNumber"]);
 });
 
+test("a transaction that fails at a counter names its key and its bound", async () => {
+  const then = [1, 2].map((by) => ({ type: "increment", key: `bounded/${by}`, by, min: 0, max: 1 }));
+  const { json } = await world.ask("POST /v1/txn", { body: JSON.stringify({ then }) });
+  expect(json.error.message).toMatch(/"bounded\/2".*would be above max 1$/);
+});
+
 test("a transaction tests numbers, counts keys and bounds a counter, and an ambiguous one is refused", async () => {
   const ask = async (condition, fields = "") => {
     const body = `{"if":[${condition}],"then":[{"type":"increment","key":"n/a"${fields}}]}`;

@@ -1,0 +1,179 @@
+// Goal: with each schema library, a put after a read changes only what the program has changed in a value that another
+// language has written. It is refused only where the manual says so, and stores what the previous release stores.
+import { afterAll, expect, test } from "bun:test";
+import { symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { onStage } from "../../cluster/coordination/stage.ts";
+import { installOnce, runInstaller } from "../../support/processes/install.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeedLater } from "../../support/seed.ts";
+import { root } from "../page-shell.ts";
+import { commitOf, previousRelease } from "./release-programs.ts";
+
+const packages = ["zod@4.7.4", "valibot@1.6.0", "arktype@3.0.7"];
+const installed = await installOnce(`npm-schemas-${Bun.hash(packages.join()).toString(36)}`, (directory) =>
+  runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, ...packages),
+);
+const [{ z }, v, { type }] = await Promise.all(
+  ["zod", "valibot", "arktype"].map((name) => import(Bun.resolveSync(name, installed))),
+);
+const sources = temporaryDirectory();
+await Bun.$`git -C ${root} archive ${commitOf(previousRelease)} src package.json | tar -C ${sources} -x`;
+symlinkSync(join(root, "node_modules"), join(sources, "node_modules"));
+const previous = await import(join(sources, "src/client/kv-client.ts"));
+afterAll(cleanUp);
+
+const libraries = {
+  zod: {
+    string: z.string(),
+    number: z.number(),
+    nullable: z.string().nullable(),
+    map: (schema, change) => schema.transform(change),
+    object: z.object,
+    array: z.array,
+    defaulted: z.string().default("default"),
+  },
+  valibot: {
+    string: v.string(),
+    number: v.number(),
+    nullable: v.nullable(v.string()),
+    map: (schema, change) => v.pipe(schema, v.transform(change)),
+    object: v.object,
+    array: v.array,
+    defaulted: v.optional(v.string(), "default"),
+  },
+  arktype: {
+    string: type("string"),
+    number: type("number"),
+    nullable: type("string | null"),
+    map: (schema, change) => schema.pipe(change),
+    object: (shape) => type({ ...shape, "+": "delete" }),
+    array: (schema) => schema.array(),
+    defaulted: "string = 'default'",
+  },
+};
+
+const longNumbers = ["1234567890123456789", "-98765432109876543210", "0.10000000000000002001"];
+
+/**
+ * A part has a schema and its stored text. `isLossy`: its output differs from what is stored. `isScaled`: the schema would
+ * transform its output again. Each of `changes` has a path, a new value, and whether it is inside a lossy array.
+ */
+function drawPart(prng, library, depth) {
+  const { string, number, nullable, map } = library;
+  if (depth > 0 && prng.chance(1, 3)) return drawObject(prng, library, depth - 1);
+  if (depth > 0 && prng.chance(1, 4)) {
+    const item = drawPart(prng, library, depth - 1);
+    const changes = item.changes.map(({ path, value }) => ({
+      path: [1, ...path],
+      value,
+      isRefused: item.isLossy,
+    }));
+    return { ...item, schema: library.array(item.schema), text: `[${item.text}, ${item.text}]`, changes };
+  }
+  const date = map(string, (text) => new Date(text));
+  const later = "2030-01-01T00:00:00.000Z";
+  const [schema, text, value, kind] = prng.chance(1, 30)
+    ? [map(number, (cents) => cents / 100), "2500", 700, "scaled"]
+    : prng.pick([
+        [string, '"Zo\\u00eb"', "new"],
+        [number, prng.pick(["7", "1.5", ...longNumbers]), 3],
+        [map(string, (text) => text.trim().toLowerCase()), '" Ada"', "bob"],
+        [date, '"2027-01-08T12:00:00.000Z"', later],
+        [
+          date,
+          prng.pick(['"2027-01-08T12:00:00Z"', '"2027-01-08T12:00:00.123456789+02:00"']),
+          later,
+          "lossy",
+        ],
+        [map(nullable, (text) => text ?? ""), "null", "new", "lossy"],
+        [map(string, (text) => new URL(text).href), '"https://a.org"', "https://b.org/", "lossy"],
+      ]);
+  return {
+    schema,
+    text,
+    changes: [{ path: [], value }],
+    isLossy: kind !== undefined,
+    isScaled: kind === "scaled",
+  };
+}
+
+function drawObject(prng, library, depth) {
+  const parts = ["b", "a", "c"].slice(prng.int(0, 2)).map((name) => [name, drawPart(prng, library, depth)]);
+  const shape = Object.fromEntries(parts.map(([name, { schema }]) => [name, schema]));
+  if (prng.chance(1, 4)) shape.added = library.defaulted;
+  const fields = parts.map(([name, { text }]) => `"${name}": ${text}`);
+  const hasUnknown = prng.chance(1, 4);
+  if (hasUnknown) fields.unshift(`"newer": ${prng.pick(["null", '{"x": []}', ...longNumbers])}`);
+  return {
+    schema: library.object(shape),
+    text: `{${fields.join(", ")}}`,
+    changes: parts.flatMap(([name, { changes }]) =>
+      changes.map((each) => ({ ...each, path: [name, ...each.path] })),
+    ),
+    isLossy: hasUnknown || parts.some(([, { isLossy }]) => isLossy),
+    isScaled: parts.some(([, { isScaled }]) => isScaled),
+  };
+}
+
+function withValue(whole, [name, ...rest], value) {
+  if (name === undefined) return value;
+  const part = withValue(whole[name], rest, value);
+  return Array.isArray(whole) ? whole.with(name, part) : { ...whole, [name]: part };
+}
+
+/** Keeps the digits of each number. Ignores the default, and the trimming and letter case of the one name. */
+const exactly = (text) =>
+  JSON.parse(text, (name, value, { source }) => {
+    if (name === "added") return undefined;
+    return typeof value === "number" ? `digits ${source}` : value === " Ada" ? "ada" : value;
+  });
+
+const writes = {
+  transact: (client, keys, next) =>
+    client.transact(async (tx) => tx.collection(keys).put("a", next(await tx.collection(keys).get("a")))),
+  putIfRevision: async (_, keys, next) => {
+    const { value, revision } = await keys.getEntry("a");
+    await keys.putIfRevision("a", next(value), revision);
+  },
+};
+
+test.each(Object.keys(libraries))("with %s, one change of a stored value changes nothing else", (name) =>
+  onStage(async ({ client, world }) => {
+    const old = previous.makeKVClient(world.addresses, { env: { clock: world.clock, net: world.net } });
+    const counts = { refused: 0, merged: 0, asBefore: 0 };
+    await eachSeedLater(repetitions(300, 3000, 150), async (prng) => {
+      const { schema, text, changes, isScaled } = drawObject(prng, libraries[name], 2);
+      const { path, value, isRefused = false } = prng.pick(changes);
+      const write = prng.pick(Object.values(writes));
+      const resultOf = async (own) => {
+        await own.put("k/a", text);
+        const call = write(own, own.collection("k/", schema), (read) => withValue(read, path, value));
+        const error = await call.catch((error) => error);
+        return { error, stored: await own.get("k/a") };
+      };
+      const [before, { error, stored }] = [await resultOf(old), await resultOf(client)];
+      const what = `${path} of ${text}: ${error}`;
+      if (before.error === undefined) expect([error, stored], what).toEqual([undefined, before.stored]);
+      if (error === undefined)
+        expect(exactly(stored), what).toEqual(withValue(exactly(text), path, exactly(JSON.stringify(value))));
+      else expect([error.name, isScaled || isRefused, stored], what).toEqual(["TypeError", true, text]);
+      counts[error ? "refused" : before.error ? "merged" : "asBefore"]++;
+    });
+    if (process.env["SEED"] === undefined) expect(Math.min(...Object.values(counts))).toBeGreaterThan(10);
+  })(),
+);
+
+test(
+  "behind a transform of Valibot that copies its input, a put stores no stripped field",
+  onStage(async ({ client }) => {
+    const schema = v.pipe(
+      v.any(),
+      v.transform((value) => ({ ...value })),
+      v.object({ nick: v.string() }),
+    );
+    await client.collection("a/", schema).put("1", { nick: "al", password: "p" });
+    expect(await client.get("a/1")).toBe('{"nick":"al"}');
+  }),
+);
