@@ -18,8 +18,8 @@ import { problemOfOwner } from "./file-owner.ts";
 
 export interface KeyHolder {
   readonly credentials: DialCredentials;
-  /** The CAs that the keys give, as PEM text. */
-  readonly ca: string;
+  /** Returns the CAs that the keys give, as PEM text. */
+  readonly exportCa: () => string;
   /** The setting `tls`, whose certificate other clients see in place of the derived one. */
   readonly ownTls: ServerConfig["tls"];
 }
@@ -66,7 +66,7 @@ export function keyHolderOf({ clusterKey = [], tls }: ServerConfig): KeyHolder {
   try {
     const random32 = (): number => crypto.getRandomValues(new Uint32Array(1))[0]!;
     const derived = new DerivedTls(new ClusterKeyFiles(clusterKey, readGivenFile, random32));
-    return { credentials: derived.credentials, ca: derived.ca, ownTls: tls };
+    return { credentials: derived.credentials, exportCa: () => derived.exportCa(), ownTls: tls };
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
     throw new KvraftError(

@@ -1,7 +1,7 @@
 /**
  * A URL that gives an application all that it needs: the servers, a login, and the CAs that it trusts.
  *
- *     kvrafts://shop:PASSWORD@db1:5001,db2:5001?ca=BASE64URL
+ *     kvrafts://shop:PASSWORD@db1,db2:5002?ca=BASE64URL
  *
  * `kvrafts` means TLS, and `kvraft` none. `ca` has certificates in DER, with commas between them, because a shell would cut
  * the URL at an ampersand. Without it, the public CAs count. The URL is a secret, so no message quotes a part of it.
@@ -66,7 +66,11 @@ export function formatClientUrl({ servers, login, tls }: ClientUrl): string {
     Buffer.from(block.replaceAll(/-----[^-]*-----/g, ""), "base64").toString("base64url"),
   );
   const query = authorities.length === 0 ? "" : `?ca=${authorities.join(",")}`;
-  return `kvraft${tls ? "s" : ""}://${user}${servers.map(formatAddress).join(",")}${query}`;
+  // `new URL()` throws for a port in front of a comma, and Node.js then prints the URL with its password.
+  const hosts = servers.map((server) =>
+    formatAddress(server).replace(new RegExp(`:${defaultServerPort}$`), ""),
+  );
+  return `kvraft${tls ? "s" : ""}://${user}${hosts.join(",")}${query}`;
 }
 
 function loginOf(text: string): { user: string; password: string } {

@@ -13,12 +13,13 @@ export const certExportCommand = defineCommand({
   flags: [],
   details: [
     "The CA follows from the cluster key, or comes from KVRAFT_URL. It is no secret, and no server is asked.",
+    "The output has the same bytes each time.",
     "Never add it to the CAs of a browser or a system, because the key's holder could then pose as every site.",
   ].join("\n"),
   examples: ["kvraft cert export > ca.crt", "kvraft cert export -c /etc/kvraft/kvraft.yml"],
   async run(context, { settings }): Promise<number> {
     const { keyHolder, url } = await resolveEndpoints(context, settings);
-    const ca = keyHolder?.ownTls === undefined ? (keyHolder?.ca ?? url?.tls?.ca) : undefined;
+    const ca = keyHolder?.ownTls === undefined ? (keyHolder?.exportCa() ?? url?.tls?.ca) : undefined;
     if (ca === undefined)
       throw new KvraftError(
         "USAGE",

@@ -12,6 +12,8 @@ export interface Answers {
   readonly dataDir: string;
   readonly http: Address | "off";
   readonly etcd?: Address | undefined;
+  /** A directory, or an address of S3. */
+  readonly backupTo?: string | undefined;
   readonly rejoin?: boolean;
   /** Undefined if only this machine can reach the server. */
   readonly secure?: boolean | undefined;
@@ -21,7 +23,7 @@ export interface Answers {
 
 /** Returns the configuration file of a server, with a comment on each setting. */
 export function configurationOf(answers: Answers): string {
-  const { servers, me, dataDir, http, etcd, rejoin, secure, clusterKey } = answers;
+  const { servers, me, dataDir, http, etcd, backupTo, rejoin, secure, clusterKey } = answers;
   const part = (comment: string, setting: object) => `# ${comment}\n${stringify(setting, { lineWidth: 0 })}`;
   const listen = listenOf(answers);
   return [
@@ -43,6 +45,10 @@ export function configurationOf(answers: Answers): string {
         history: { age: "7d" },
       },
     ),
+    backupTo &&
+      part("Where one of the servers saves a backup each hour. The same on each server.", {
+        backup: { to: backupTo },
+      }),
     http !== "off" &&
       part("The web console, /metrics, /readyz and the JSON API.", { http: { listen: formatAddress(http) } }),
     etcd &&

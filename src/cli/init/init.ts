@@ -11,10 +11,12 @@ import {
   parseAddress,
   placeOf,
 } from "../../address/address.ts";
+import { hasScheme, parseS3Address, shownAddress } from "../../address/s3-address.ts";
 import { defaultDataDir } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { byHostName } from "../../config/own-place.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
+import { wantedBackupTarget } from "../../config/special-readers.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { lookUpAnywhere } from "../../env/net/system-resolver.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
@@ -71,6 +73,11 @@ export const initCommand = defineCommand({
       value: "HOST:PORT",
       summary: "the address of etcd's API, such as 0.0.0.0:2379 (default: none)",
     },
+    {
+      name: "backup-to",
+      value: "DIR|s3://BUCKET/PREFIX",
+      summary: "make a backup there each hour (default: no backups)",
+    },
     { name: "rejoin", summary: "let the server repair a lost or corrupt data directory by itself" },
     {
       name: "cluster-key",
@@ -124,6 +131,7 @@ type InitCall = CallOf<typeof initCommand>;
 
 async function answersOf(context: Context, call: InitCall, path: string): Promise<Answers> {
   const etcd = parsedFlag(call, "etcd", initCommand, "HOST:PORT", parseAddress);
+  const backupTo = backupTargetOf(call);
   const givenKey = givenKeyOf(call);
   const servers = await answerTo(serversQuestion, context, call);
   const me =
@@ -153,7 +161,28 @@ async function answersOf(context: Context, call: InitCall, path: string): Promis
       initCommand,
     );
   const clusterKey = givenKey ?? (secure || rejoin ? freshKeyPathOf(path) : undefined);
-  return { servers, me, needsIpv6, isIpv6Loopback, dataDir, http, etcd, rejoin, secure, clusterKey };
+  return {
+    servers,
+    me,
+    needsIpv6,
+    isIpv6Loopback,
+    dataDir,
+    http,
+    etcd,
+    backupTo,
+    rejoin,
+    secure,
+    clusterKey,
+  };
+}
+
+function backupTargetOf({ flags }: InitCall): string | undefined {
+  const text = flags.get("backup-to")?.toString();
+  if (text === undefined) return undefined;
+  const isAddress = hasScheme(text) || /^s3:/i.test(text);
+  if (isAddress ? parseS3Address(text) : dataDirQuestion("").parse(text))
+    return isAddress ? text : resolve(text);
+  throw usageError(`--backup-to is ${shownAddress(text)}, must be ${wantedBackupTarget}`, initCommand);
 }
 
 /** Returns none for a name that is unknown, or whose lookup is slow. Such a name counts as one of IPv4. */
@@ -259,6 +288,7 @@ function secureSteps(path: string, { servers, me, rejoin, clusterKey }: Answers)
     `  Start the server:      kvraft server ${shellPath(path)}`,
     ...(rejoin ? [`  Form it, once:         kvraft form${file}`] : []),
     `  See the cluster:       kvraft status${file}`,
+    `  Open the web console:  kvraft console${file}`,
     `  Admit an application:  kvraft user add shop --prefix shop/ --url${file}`,
     "All traffic is encrypted. Only the key and the users that you add give access.",
     "",

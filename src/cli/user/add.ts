@@ -8,6 +8,7 @@ import { exitStatus } from "../exit-status.ts";
 import { tellWarning } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
+import { loadBalancerFlag, loadBalancerOf } from "./load-balancer.ts";
 import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
 import { clusterUrlOf, drawPassword, printUrl } from "./user-url.ts";
 
@@ -25,6 +26,7 @@ export const userAddCommand = defineCommand({
       summary: "let the user read and write these keys, by a role of the same name",
     },
     { name: "url", summary: "draw a password, and print a URL for KVRAFT_URL with it" },
+    loadBalancerFlag,
     noPasswordFlag,
   ],
   details: [
@@ -51,11 +53,16 @@ export const userAddCommand = defineCommand({
       );
     if (flags.has("url") && flags.has("no-password"))
       throw usageError("--url draws a password, so it does not go with --no-password", userAddCommand);
+    const loadBalancer = loadBalancerOf(call, userAddCommand);
+    if (loadBalancer !== undefined && !flags.has("url"))
+      throw usageError("--load-balancer changes the URL, so it needs --url", userAddCommand);
     const passwordOf = flags.has("url")
       ? drawPassword
       : passwordSourceOf(context, call, userAddCommand, user);
     return withClient(context, settings, async (client) => {
-      const cluster = flags.has("url") ? await clusterUrlOf(context, settings, client) : undefined;
+      const cluster = flags.has("url")
+        ? await clusterUrlOf(context, settings, client, loadBalancer)
+        : undefined;
       const password = await passwordOf();
       if (prefix !== undefined) await addOwnRole(client, user, prefix);
       await client.users.add(user, password);

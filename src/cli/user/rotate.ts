@@ -4,6 +4,7 @@ import { exitStatusOfChange } from "../auth/admin-command.ts";
 import { exitStatus } from "../exit-status.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
+import { loadBalancerFlag, loadBalancerOf } from "./load-balancer.ts";
 import { userArgument } from "./new-password.ts";
 import { clusterUrlOf, drawPassword, printUrl } from "./user-url.ts";
 
@@ -16,6 +17,7 @@ export const userRotateCommand = defineCommand({
   flags: [
     { name: "finish", summary: "end the older password, and its logins and tokens" },
     { name: "replace", summary: "during a rotation: end the newer password, and draw another" },
+    loadBalancerFlag,
   ],
   details: [
     "Draws a second password, and prints a URL with it. Both passwords work until --finish, so running clients keep",
@@ -29,6 +31,9 @@ export const userRotateCommand = defineCommand({
     const user = userArgument(call, userRotateCommand);
     if (flags.has("finish") && flags.has("replace"))
       throw usageError("give only one of --finish and --replace", userRotateCommand);
+    const loadBalancer = loadBalancerOf(call, userRotateCommand);
+    if (loadBalancer !== undefined && flags.has("finish"))
+      throw usageError("--finish prints no URL, so it does not go with --load-balancer", userRotateCommand);
     return withClient(context, settings, async (client) => {
       if (flags.has("finish")) {
         await client.users.finishRotation(user);
@@ -36,7 +41,10 @@ export const userRotateCommand = defineCommand({
         return exitStatus.done;
       }
       const login = { user, password: drawPassword() };
-      const url = formatClientUrl({ ...(await clusterUrlOf(context, settings, client)), login });
+      const url = formatClientUrl({
+        ...(await clusterUrlOf(context, settings, client, loadBalancer)),
+        login,
+      });
       await client.users.rotatePassword(user, login.password, { replace: flags.has("replace") });
       printUrl(context, settings, url);
       return exitStatus.done;

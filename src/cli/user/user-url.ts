@@ -1,13 +1,15 @@
 /** The URL that gives an application its servers, its login and its CAs. */
 import { customAlphabet } from "nanoid";
-import { parseAddress } from "../../address/address.ts";
+import { type Address, parseAddress } from "../../address/address.ts";
 import { tryConnect } from "../../client/client-ends.ts";
 import type { ClientUrl } from "../../client/client-url.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Client, Context, Settings } from "../context.ts";
-import { resolveEndpoints } from "../endpoints.ts";
+import { type Endpoints, resolveEndpoints } from "../endpoints.ts";
 import { jsonLine } from "../output/output.ts";
+import { keepOutputPrivate } from "../output/secret-output.ts";
+import { checkCertifiedHost } from "./load-balancer.ts";
 
 /** Returns a password of 142 random bits, which needs no escaping in a URL or a shell. */
 export const drawPassword: () => string = customAlphabet(
@@ -19,19 +21,26 @@ export const drawPassword: () => string = customAlphabet(
  * Returns the cluster's URL without a login, and prepares stdout for a secret. Call it before any change, because it throws
  * if the URL would not work, or if all users could read it.
  */
-export async function clusterUrlOf(context: Context, settings: Settings, client: Client): Promise<ClientUrl> {
-  if (context.stdout.makePrivate?.() === false)
-    throw new KvraftError(
-      "USAGE",
-      "Cannot print a URL: it has a password, all users can read the output file, and this command cannot change the " +
-        'mode of that file; run "chmod 600" on the file, and repeat the command',
-    );
+export async function clusterUrlOf(
+  context: Context,
+  settings: Settings,
+  client: Client,
+  loadBalancer: Address | undefined,
+): Promise<ClientUrl> {
+  keepOutputPrivate(context, "a URL");
   const endpoints = await resolveEndpoints(context, settings);
+  const url = await urlOfMembers(endpoints, client);
+  if (loadBalancer === undefined) return url;
+  await checkCertifiedHost(url, loadBalancer, endpoints);
+  return { ...url, servers: [loadBalancer] };
+}
+
+async function urlOfMembers(endpoints: Endpoints, client: Client): Promise<ClientUrl> {
   const { keyHolder, tls, timeoutMs } = endpoints;
   const listed = (await client.members()).members.flatMap(({ address }) => parseAddress(address) ?? []);
   const servers = listed.length > 0 ? listed : endpoints.servers;
   if (keyHolder !== undefined && keyHolder.ownTls === undefined)
-    return { servers, tls: { ca: keyHolder.ca } };
+    return { servers, tls: { ca: keyHolder.exportCa() } };
   if ((keyHolder ?? tls) === undefined) return { servers };
   const noCa = (why: string) =>
     new KvraftError(

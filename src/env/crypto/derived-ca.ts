@@ -29,8 +29,15 @@ const commonName = "2.5.4.3";
 /** No clock is outside these times. The end is the one that RFC 5280 reserves for "does not expire". */
 const forever = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") };
 
+const serialBytes = 8;
+
+interface Signer {
+  readonly serial: Uint8Array;
+  sign(bytes: Uint8Array): Uint8Array;
+}
+
 export class DerivedCa {
-  /** The CA's certificate, as PEM text. */
+  /** The CA's certificate, as PEM text. Its serial number and its signature are random. */
   readonly cert: string;
   readonly #key: KeyObject;
   readonly #keyId: Buffer;
@@ -38,18 +45,22 @@ export class DerivedCa {
 
   constructor(clusterKey: HmacKey) {
     this.#key = privateKeyOf(clusterKey);
-    const publicKey = createPublicKey(this.#key);
-    this.#keyId = keyIdOf(publicKey);
+    this.#keyId = keyIdOf(createPublicKey(this.#key));
     this.#name = `kvraft ${this.#keyId.toString("hex", 0, 6)}`;
-    this.cert = this.#certify(this.#name, publicKey, [
-      extension(
-        asn1.id_ce_basicConstraints,
-        new asn1.BasicConstraints({ cA: true, pathLenConstraint: 0 }),
-        true,
-      ),
-      extension(asn1.id_ce_keyUsage, new asn1.KeyUsage(asn1.KeyUsageFlags.keyCertSign), true),
-      extension(asn1.id_ce_subjectKeyIdentifier, new asn1.SubjectKeyIdentifier(this.#keyId)),
-    ]);
+    this.cert = this.#certifyItself(this.#randomSigner);
+  }
+
+  /**
+   * Returns a certificate like `cert` that has the same bytes each time, so that deployment tools see no change. Its
+   * signature (RFC 6979) is computed in JavaScript, which would slow the start of every command.
+   */
+  exportCert(): string {
+    const { p256 } = require("@noble/curves/nist.js") as typeof import("@noble/curves/nist.js");
+    const secret = Buffer.from(this.#key.export({ format: "jwk" }).d!, "base64url");
+    return this.#certifyItself({
+      serial: this.#keyId.subarray(0, serialBytes),
+      sign: (bytes) => p256.sign(bytes, secret, { format: "der", extraEntropy: false }),
+    });
   }
 
   /** Returns a new certificate and its private key, as PEM text. It identifies a server, and cannot log anybody in. */
@@ -62,7 +73,7 @@ export class DerivedCa {
         ),
     );
     const keyIdentifier = new asn1.KeyIdentifier(this.#keyId);
-    const cert = this.#certify("kvraft server", publicKey, [
+    const cert = this.#certify(this.#randomSigner, "kvraft server", publicKey, [
       extension(asn1.id_ce_basicConstraints, new asn1.BasicConstraints(), true),
       extension(asn1.id_ce_keyUsage, new asn1.KeyUsage(asn1.KeyUsageFlags.digitalSignature), true),
       extension(asn1.id_ce_extKeyUsage, new asn1.ExtendedKeyUsage([asn1.id_kp_serverAuth])),
@@ -72,12 +83,28 @@ export class DerivedCa {
     return { cert, key: String(privateKey.export({ type: "pkcs8", format: "pem" })) };
   }
 
-  #certify(subject: string, publicKey: KeyObject, extensions: asn1.Extension[]): string {
+  get #randomSigner(): Signer {
+    return { serial: randomBytes(serialBytes), sign: (bytes) => sign("sha256", bytes, this.#key) };
+  }
+
+  #certifyItself(signer: Signer): string {
+    return this.#certify(signer, this.#name, createPublicKey(this.#key), [
+      extension(
+        asn1.id_ce_basicConstraints,
+        new asn1.BasicConstraints({ cA: true, pathLenConstraint: 0 }),
+        true,
+      ),
+      extension(asn1.id_ce_keyUsage, new asn1.KeyUsage(asn1.KeyUsageFlags.keyCertSign), true),
+      extension(asn1.id_ce_subjectKeyIdentifier, new asn1.SubjectKeyIdentifier(this.#keyId)),
+    ]);
+  }
+
+  #certify(signer: Signer, subject: string, publicKey: KeyObject, extensions: asn1.Extension[]): string {
     const algorithm = new asn1.AlgorithmIdentifier({ algorithm: ecdsaWithSha256 });
     const tbsCertificate = new asn1.TBSCertificate({
       version: asn1.Version.v3,
       // The first byte keeps the number positive, and its encoding minimal.
-      serialNumber: Uint8Array.of(1, ...randomBytes(8)).buffer,
+      serialNumber: Uint8Array.of(1, ...signer.serial).buffer,
       signature: algorithm,
       issuer: nameOf(this.#name),
       validity: new asn1.Validity(forever),
@@ -85,7 +112,7 @@ export class DerivedCa {
       subjectPublicKeyInfo: AsnConvert.parse(derOf(publicKey), asn1.SubjectPublicKeyInfo),
       extensions: new asn1.Extensions(extensions),
     });
-    const signature = sign("sha256", new Uint8Array(AsnConvert.serialize(tbsCertificate)), this.#key);
+    const signature = signer.sign(new Uint8Array(AsnConvert.serialize(tbsCertificate)));
     const certificate = new asn1.Certificate({
       tbsCertificate,
       signatureAlgorithm: algorithm,

@@ -21,6 +21,11 @@ export class DerivedTls {
     return this.#present.map(({ cert }) => cert).join("");
   }
 
+  /** Like `ca`, with the same bytes each time. */
+  exportCa(): string {
+    return this.#present.map((authority) => authority.exportCert()).join("");
+  }
+
   /** With these, a member or a command verifies that a server holds one of the keys, and proves that it holds the first. */
   get credentials(): DialCredentials {
     const [path] = this.#keys.paths;

@@ -3,8 +3,13 @@ import { formatClientUrl, parseClientUrl } from "../../../src/client/client-url.
 
 const der = Buffer.concat([Buffer.from([0x30, 0x82, 1, 0]), Buffer.alloc(256, 0xfb)]).toString("base64url");
 
+test("the URL of servers on the default port parses as a URL", () => {
+  const url = formatClientUrl(parseClientUrl("kvrafts://u:p@db1:5001,db2:5001,db3:15001"));
+  expect(new URL(url).host).toBe("db1,db2,db3:15001");
+});
+
 test("a URL keeps its servers, any login and all its CAs", () => {
-  const text = `kvrafts://a%40b:p%3A%2F%3F%25%40@db1:5001,[::1]:7?ca=${der},${der}`;
+  const text = `kvrafts://a%40b:p%3A%2F%3F%25%40@db1,[::1]:7?ca=${der},${der}`;
   const url = parseClientUrl(` ${text}\n`);
   expect(url.login).toEqual({ user: "a@b", password: "p:/?%@" });
   expect(url.servers).toEqual([

@@ -1,0 +1,99 @@
+// Goal: what a deployment takes from a secure cluster (the URL, the CA and etcdctl's variables) is usable and repeatable.
+import { afterAll, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { binary } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+
+afterAll(cleanUp);
+
+const cwd = temporaryDirectory();
+
+async function kvraft(words: string, variables = {}) {
+  const env = { PATH: process.env.PATH, HOME: cwd, ...variables };
+  const child = Bun.spawn([binary, ...words.split(" ")], { cwd, env, stderr: "pipe" });
+  return { stdout: await child.stdout.text(), stderr: await child.stderr.text(), status: await child.exited };
+}
+
+await kvraft("cert key --dir .");
+const [port] = freePorts(1);
+writeFileSync(
+  join(cwd, "kvraft.yml"),
+  `{servers: ["127.0.0.1:${port}"], secure: true, clusterKey: cluster.key, certificateHosts: [kv.example]}`,
+);
+const ca = (await kvraft("cert export")).stdout;
+const query = `?ca=${new X509Certificate(ca).raw.toString("base64url")}`;
+const url = `kvrafts://shop:s3cret@db1,db2:6001,[::1]${query}`;
+
+test("cert export prints the same valid certificate each time", async () => {
+  expect((await kvraft("cert export")).stdout).toBe(ca);
+  const certificate = new X509Certificate(ca);
+  expect(certificate.ca && certificate.verify(certificate.publicKey)).toBe(true);
+});
+
+test("env prints etcdctl's variables, and leaves an unchanged CA untouched", async () => {
+  const path = join(cwd, "ca.crt");
+  const run = () => kvraft("env --write-ca ca.crt", { KVRAFT_URL: url });
+  const stdout = [
+    "ETCDCTL_ENDPOINTS=https://db1:5001,https://db2:6001,https://[::1]:5001",
+    "ETCDCTL_USER=shop",
+    "ETCDCTL_PASSWORD=s3cret",
+    `ETCDCTL_CACERT=${path}\n`,
+  ].join("\n");
+  expect(await run()).toEqual({ stdout, stderr: "", status: 0 });
+  const { ino } = statSync(path);
+  expect((await run()).stdout).toBe(stdout);
+  expect([readFileSync(path, "utf8"), statSync(path).ino]).toEqual([ca, ino]);
+  writeFileSync(path, ca + ca);
+  await run();
+  expect(readFileSync(path, "utf8")).toBe(ca);
+  expect((await kvraft("env", { KVRAFT_URL: "kvraft://db1" })).stdout).toBe(
+    "ETCDCTL_ENDPOINTS=http://db1:5001\n",
+  );
+});
+
+test.each([
+  ["env --write-ca new.crt", undefined, "KVRAFT_URL is not set"],
+  ["env", url, "add --write-ca FILE"],
+  ["env --write-ca new.crt", "kvrafts://shop:s3cret@db1", "the URL has no CA"],
+  ["env --write-ca new.crt -c kvraft.yml", url, "only from KVRAFT_URL"],
+  ["env --write-ca cluster.key", url, "is no file of certificates"],
+  ["env --write-ca .", url, "is no file of certificates"],
+  ...[..." $\"'\\`#;&~\n"].map((character) => [
+    "env --write-ca new.crt",
+    url.replace("s3cret", `s3cret${encodeURIComponent(character)}`),
+    "Cannot print ETCDCTL_PASSWORD",
+  ]),
+])("%s is refused, and shows no password (%#)", async (words, KVRAFT_URL, problem) => {
+  const { stdout, stderr, status } = await kvraft(words, KVRAFT_URL && { KVRAFT_URL });
+  expect(stderr).toContain(problem);
+  expect(stderr).not.toContain("s3cret");
+  expect([stdout, status > 0, await Bun.file(join(cwd, "new.crt")).exists()]).toEqual(["", true, false]);
+});
+
+test("a URL names a load balancer only if the servers' certificates do", async () => {
+  track(Bun.spawn([binary, "server", "kvraft.yml"], { cwd, stderr: "ignore" }));
+  const refused = await kvraft("user add shop --url --load-balancer other.example --timeout 60s");
+  expect(refused.stderr).toMatch(/not for other\.example.*certificateHosts/);
+  const added = new URL(
+    (await kvraft("user add shop --url --load-balancer kv.example --timeout 60s")).stdout,
+  );
+  expect([added.host, added.search]).toEqual(["kv.example", query]);
+  const rotated = await kvraft("user rotate shop --load-balancer kv.example:443 --timeout 60s");
+  expect(new URL(rotated.stdout).host).toBe("kv.example:443");
+});
+
+test("init writes where the backups go", async () => {
+  const backupOf = async (to: string) =>
+    Bun.YAML.parse((await kvraft(`init - --backup-to ${to}`)).stdout).backup;
+  expect(await backupOf("s3://bucket/kvraft")).toEqual({ to: "s3://bucket/kvraft" });
+  expect(await backupOf("backups")).toEqual({ to: join(cwd, "backups") });
+  const { status, stderr } = await kvraft("init - --backup-to s3://key:s3cret@bucket");
+  expect([status, stderr.includes("--backup-to is an address"), stderr.includes("s3cret")]).toEqual([
+    2,
+    true,
+    false,
+  ]);
+});
