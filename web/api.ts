@@ -42,6 +42,10 @@ const ownTypes = /^(application\/(json|octet-stream|vnd\.sqlite3)|text\/event-st
 const notFromKvraft = "The answer is not from kvraft. A proxy may be in the way.";
 const tokenItem = "kvraft-token";
 
+/** Whether `kvraft console` serves this page. Its token comes with a link, and lasts as long as the command runs. */
+export const needsLink =
+  globalThis.document?.getElementById("console")?.dataset["access"]?.includes("needsLink") === true;
+
 export const tokenOfTab = (): string | null => tabItems.getItem(tokenItem);
 export const hasToken = (): boolean => tokenOfTab() !== null;
 
@@ -57,8 +61,17 @@ export function beginLogin(token: string): void {
   dispatchEvent(new Event("login"));
 }
 
+/** Takes the token of a link, and removes it from the address. */
+export function followLink(): void {
+  const [, token] = /^#token=([\w-]+)$/.exec(location.hash) ?? [];
+  if (!needsLink || token === undefined) return;
+  history.replaceState(null, "", "#");
+  beginLogin(token);
+}
+
 /** Forgets the token. Fires the event `login` on the window. */
 export function endLogin(reason?: string): void {
+  if (needsLink) return;
   tabItems.removeItem(tokenItem);
   endOfLogin = reason;
   dispatchEvent(new Event("login"));

@@ -5,7 +5,18 @@ import { type Permission, Rights } from "./access/rights.ts";
 import { allKeys, scopeInAddress } from "./access/scope.ts";
 import { UserRights } from "./access/use-rights.ts";
 import { ActivityPage } from "./activity/activity-page.tsx";
-import { beginLogin, endLogin, hasToken, jsonBody, read, request, unreadable, whyLoginEnded } from "./api.ts";
+import {
+  beginLogin,
+  endLogin,
+  followLink,
+  hasToken,
+  jsonBody,
+  needsLink,
+  read,
+  request,
+  unreadable,
+  whyLoginEnded,
+} from "./api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { healthOf } from "./cluster/health.ts";
 import { refusalOf } from "./cluster/role.tsx";
@@ -185,6 +196,11 @@ function Login() {
         <Field label="User" name="user" autocomplete="username" required />
         <Field label="Password" name="password" type="password" autocomplete="current-password" required />
       </Form>
+      <p>
+        <small>
+          With the cluster key or a URL, <code>kvraft console</code> opens this console without a password.
+        </small>
+      </p>
     </div>
   );
 }
@@ -222,7 +238,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
           <Badge tone={health.tone}>{health.text}</Badge>
         </span>
         {user &&
-          (hasToken() ? (
+          (hasToken() && !needsLink ? (
             <Button class="quiet account" onClick={logOut}>
               Log out {user}
             </Button>
@@ -257,6 +273,8 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
   );
 }
 
+followLink();
+addEventListener("hashchange", followLink);
 applyTheme();
 guardEdit();
 ignoreRepeatedInput();

@@ -11,9 +11,11 @@ import { certShowCommand } from "./cert/show.ts";
 import { accessCommands, clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
 import { configExampleCommand } from "./config-example.ts";
 import { configShowCommand } from "./config-show.ts";
+import { consoleCommand } from "./console/console.ts";
 import type { Command, CommandGroup, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
 import { doctorCommand } from "./doctor.ts";
+import { envCommand } from "./env.ts";
 import { etcdCommand } from "./etcd/etcd.ts";
 import { exitStatus, exitStatusOf } from "./exit-status.ts";
 import { generalHelp, helpCommand, helpOn } from "./help.ts";
@@ -37,11 +39,14 @@ import { printVersion, versionCommand } from "./version.ts";
 
 /** All commands, in the order of the help text. */
 export const groups: readonly CommandGroup[] = [
-  { title: "Start", commands: [devCommand, initCommand, serverCommand, etcdCommand, replCommand] },
+  {
+    title: "Start",
+    commands: [devCommand, initCommand, serverCommand, etcdCommand, replCommand, consoleCommand],
+  },
   { title: "Keys and values", commands: keyCommands },
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
   { title: "Cluster", commands: [...clusterCommands, benchCommand] },
-  { title: "Users and roles", commands: accessCommands },
+  { title: "Users and roles", commands: [...accessCommands, envCommand] },
   {
     title: "Certificates",
     commands: [

@@ -109,7 +109,12 @@ export class ClientCore {
     this.search.failsFast = options.failFast ?? false;
     const { clock, newName = uniqueName } = this.env;
     this.newName = () => newName();
-    this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });
+    this.calls = new LeaderCalls({
+      clock,
+      search: this.search,
+      timeoutMs: this.timeoutMs,
+      readsStale: options.readsStale,
+    });
     this.reads = new ReadWindow(clock, this.calls);
     this.writes = new WriteQueue({ clock, search: this.search, newName: this.newName });
   }

@@ -56,6 +56,8 @@ export interface KVClientOptions extends LoginOptions {
   readonly guessesServers?: boolean;
   /** @internal The client serves one short command, so it shortens a search for a second cluster that would time out. */
   readonly endsSoon?: boolean;
+  /** @internal Makes all reads stale reads, also of versions, changes and users. It gets the age of each answer's data. */
+  readonly readsStale?: (ageMs: number | "unknown") => void;
   /** Enables TLS for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
   readonly tls?: TlsOptions | undefined;
   /** The clock and the network. Tests and simulations replace them. Default: the real ones. */

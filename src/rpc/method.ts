@@ -53,6 +53,7 @@ export const method = {
   memberStatuses: 63,
   revokeTokens: 64,
   closeAttempts: 65,
+  figures: 66,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

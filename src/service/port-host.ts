@@ -7,7 +7,6 @@ import type { Dialect } from "../lib/advice.ts";
 import type { OwnServer } from "../replica/members/profile.ts";
 import type { Login } from "../wire/users/login.ts";
 import type { CallCounts } from "./call-counts.ts";
-import type { RequestSummary } from "./request-summary.ts";
 import type { Services } from "./services.ts";
 
 /** All that a port gets from its server. */
@@ -32,7 +31,7 @@ export interface PortHost<Settings> {
 /** A server without the section `etcd` has that section's defaults on its main port. */
 export type EtcdHost = PortHost<SectionValues<"etcd">>;
 /** A server without the section `http` has no settings for HTTP on its main port. */
-export type HttpHost = PortHost<HttpSettings | undefined>;
+export type HttpPortHost = PortHost<HttpSettings | undefined>;
 
 /** The server's metrics and health checks. */
 export interface PortMonitor {
@@ -44,7 +43,6 @@ export interface PortMonitor {
   forwarding: ForwardingReport | undefined;
   /** Undefined while tracing is off. */
   readonly tracer: PortTracer | undefined;
-  summary(): RequestSummary;
   portOpened(name: string, port: { readonly connectionCount: number }): void;
   portAnswered(name: string, code: number): void;
 }

@@ -143,11 +143,6 @@ export class Services {
     return this.member?.status.revision ?? 0;
   }
 
-  /** How much this node holds. Undefined while the server belongs to no cluster. */
-  get size(): { readonly dataBytes: number; readonly keys?: number | undefined } | undefined {
-    return this.member?.status.size;
-  }
-
   /** By how many ms this node's copy of the state may be out of date. Undefined if that is unknown. */
   get ageMs(): number | undefined {
     const ageMs = this.member?.status.ageMs;

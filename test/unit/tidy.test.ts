@@ -56,7 +56,7 @@ const allowedImports = {
     "lib address env config rpc wire kv api client replica backup standby etcd-format service standby/etcd protocols/http1 protocols/http2",
   server:
     "lib address raft env config rpc leveldb wire kv leveldb/embedded api client replica backup standby etcd-format service standby/etcd offline protocols/native protocols/http protocols/etcd protocols/http1",
-  cli: "lib address env config rpc wire kv api client replica backup etcd-format offline protocols/json protocols/etcd server",
+  cli: "lib address env config rpc wire kv api client replica backup etcd-format offline protocols/json protocols/http1 protocols/http protocols/etcd server",
 };
 const layers = Object.fromEntries(
   Object.entries(allowedImports).map(([name, list]) => [name, list.split(" ").filter(Boolean)]),
@@ -208,7 +208,7 @@ rule(
 
 /** The commands that run a server, read its directory or a backup, or use its rules. All others are plain clients. */
 const serverCommands =
-  /^src\/cli\/((dev|etcd|member|server|snapshot)\/.*|doctor|key-holder|auth\/reset|history\/backup-keys|role\/grant-warnings)\.ts$/;
+  /^src\/cli\/((console|dev|etcd|member|server|snapshot)\/.*|doctor|key-holder|auth\/reset|history\/backup-keys|role\/grant-warnings)\.ts$/;
 const serverSide = ["kv", "replica", "backup", "etcd-format", "offline", "protocols/etcd", "server"];
 
 rule(

@@ -1,7 +1,7 @@
 import { isError, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
 import type { NodeStatus } from "../../src/api/status.ts";
 import { useRights } from "../access/use-rights.ts";
-import { ApiError, request } from "../api.ts";
+import { ApiError, needsLink, request } from "../api.ts";
 import { Button } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";
 import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.tsx";
@@ -140,7 +140,7 @@ function Members({ status }: { status: Status }) {
               <b>{nameOf(node)}</b>
               <small>
                 {node.name ? node.address : node.nodeId}
-                {node.nodeId === status.self && " · this server"}
+                {node.nodeId === status.self && !needsLink && " · this server"}
               </small>
             </>
           ),

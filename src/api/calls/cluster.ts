@@ -96,6 +96,15 @@ export const clusterCalls = {
     route: "local",
     needsUsers: true,
   }),
+  /** Asks for the JSON of `/v1/figures`, from which the console draws its charts. */
+  figures: declareCall({
+    id: method.figures,
+    request: codec.nothing,
+    response: text(),
+    permission: "status",
+    route: "local",
+    since: "0.17.0",
+  }),
   /** Measures the space that keys take. Each page says where the next begins, so a server keeps nothing between them. */
   usage: declareCall({
     id: method.usage,

@@ -32,8 +32,9 @@ function readyLine(server: KVServer, config: ServerConfig, path: string | undefi
   const { listen, http, tls, secure } = config;
   const { address, dataDir } = server;
   const own = formatAddress(certifiedAddress(server, address, listen ?? address) ?? address);
+  const file = path === undefined ? [] : ["-c", shellPath(resolve(path))];
   const connect = secure
-    ? ["kvraft repl", ...(path === undefined ? [] : ["-c", shellPath(resolve(path))])]
+    ? ["kvraft repl", ...file]
     : [
         `kvraft repl -e ${shellWord(address.clientAddress ?? own)}`,
         ...(tls ? ["--cacert CA_FILE"] : []),
@@ -42,6 +43,7 @@ function readyLine(server: KVServer, config: ServerConfig, path: string | undefi
   return [
     `ready: data in ${JSON.stringify(resolve(dataDir))}`,
     ...(http ? [consoleText(server, http.listen, server.security.httpTls !== undefined)] : []),
+    ...(secure ? [`console with the key: ${["kvraft console", ...file].join(" ")}`] : []),
     `connect with: ${connect.join(" ")}`,
   ].join(", ");
 }

@@ -143,6 +143,7 @@ export const optionsOf = {
     "failFast",
     "guessesServers",
     "endsSoon",
+    "readsStale",
     "tls",
     "env",
   ]),

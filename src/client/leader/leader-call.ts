@@ -7,7 +7,7 @@ import type { ClientEnd } from "../../rpc/client-end.ts";
 import type { Method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
-import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
+import { encodeRequestHead, isStale, mayForward } from "../../rpc/request.ts";
 import { connectPatienceMs, lastMomentMs, noneAsked } from "../client-limits.ts";
 import { KVError, refusalError } from "../kv-error.ts";
 import type { LeaderSearch, SearchFailure } from "./leader-search.ts";
@@ -49,6 +49,8 @@ export interface LeaderCallContext {
   /** The calls that are backing off before a retry. Closing the client wakes them, so that they fail at once. */
   readonly waiting: Set<{ wake(): void }>;
   readonly isClosed: () => boolean;
+  /** See `KVClientOptions.readsStale`. */
+  readonly readsStale?: ((ageMs: number | "unknown") => void) | undefined;
 }
 
 /**
@@ -143,7 +145,8 @@ export class LeaderCall<T> implements PendingCall {
   }
 
   write(body: ByteWriter): void {
-    encodeRequestHead(body, this.timeoutMs, this.#context.search.isDetour ? mayForward : 0);
+    const { search, readsStale } = this.#context;
+    encodeRequestHead(body, this.timeoutMs, (search.isDetour ? mayForward : 0) | (readsStale ? isStale : 0));
     this.#request.write(body);
   }
 
@@ -166,6 +169,7 @@ export class LeaderCall<T> implements PendingCall {
       const redirect = this.#request.redirect?.(reply.payload, end);
       if (redirect !== undefined) return clock.soon(() => this.#askLeader(redirect));
     }
+    if (reply.ageMs !== undefined) this.#context.readsStale?.(reply.ageMs);
     search.found(end, this.#request.isAdministrative !== true);
     if (reply.status === "OK") this.#receiver.found(reply.payload, end);
     else this.#receiver.missing();

@@ -12,7 +12,7 @@ import {
 } from "./leader-call.ts";
 import type { LeaderSearch } from "./leader-search.ts";
 
-export interface LeaderCallsOptions {
+export interface LeaderCallsOptions extends Pick<LeaderCallContext, "readsStale"> {
   readonly clock: Clock;
   readonly search: LeaderSearch;
   /** The default time limit of a request, in ms. */
@@ -37,8 +37,8 @@ export class LeaderCalls {
 
   constructor(options: LeaderCallsOptions) {
     this.#options = options;
-    const { clock, search } = options;
-    this.#context = { clock, search, waiting: this.#waiting, isClosed: () => this.#isClosed };
+    const { clock, search, readsStale } = options;
+    this.#context = { clock, search, readsStale, waiting: this.#waiting, isClosed: () => this.#isClosed };
   }
 
   get isClosed(): boolean {

@@ -37,13 +37,16 @@ function hasOwnOrigin({ method, headers }: HttpRequestHead, names: readonly stri
  * Throws unless the Host header is an IP address, `localhost` or one of `names`. This prevents DNS rebinding, in which
  * attackers point their own domain at this server, so that browsers treat their page and this API as the same origin.
  */
-export function checkHost({ headers }: HttpRequestHead, names: readonly string[]): void {
+export function checkHost(
+  { headers }: HttpRequestHead,
+  names: readonly string[],
+  advice = "use an IP address, or add the name to the setting http.hosts",
+): void {
   const host = withoutFinalDot((headers.get("host") ?? "localhost").replace(/:\d{0,5}$/, "").toLowerCase());
   if (
     /^(localhost|(\d{1,3}\.){3}\d{1,3}|\[[\da-f:.]+\])$/.test(host) ||
     names.map(withoutFinalDot).includes(host)
   )
     return;
-  const advice = "use an IP address, or add the name to the setting http.hosts";
   throw new HttpError(403, "ForeignHost", `Cannot answer a request for the host ${quoted(host)}: ${advice}`);
 }

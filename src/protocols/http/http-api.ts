@@ -1,6 +1,6 @@
 import type { KVClient } from "../../client/kv-client.ts";
 import { restartAdvice } from "../../client/kv-error.ts";
-import type { CallSpan, HttpHost } from "../../service/port-host.ts";
+import type { CallSpan } from "../../service/port-host.ts";
 import type { Status } from "../../wire/result-status.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { HttpError } from "../http1/http-error.ts";
@@ -16,9 +16,9 @@ import { busy, httpErrorOf, refusedStatusOf } from "./api-errors.ts";
 import { connectionUses, jsonBytesMax, publicBodyBytesMax, transactionBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
+import type { HttpHost } from "./http-host.ts";
 import { lockKeysOf, meteredOf, withCountedBody } from "./http-meter.ts";
-import { LocalClients } from "./local-clients.ts";
-import { type HttpPortName, hasCredentials, RequestGuard } from "./request-guard.ts";
+import { hasCredentials } from "./request-guard.ts";
 
 const noOptions = {};
 
@@ -26,30 +26,23 @@ const noOptions = {};
 export class HttpApi {
   readonly #host: HttpHost;
   readonly #turns: IterationBudget;
-  readonly #clients: LocalClients;
-  readonly #guard: RequestGuard;
-  /** The main port is for programs, so it has no console, and never makes a browser ask for a password. */
-  readonly #isForBrowsers: boolean;
 
-  constructor(host: HttpHost, turns: IterationBudget, port: HttpPortName) {
+  constructor(host: HttpHost, turns: IterationBudget) {
     this.#host = host;
     this.#turns = turns;
-    this.#guard = new RequestGuard(host, port);
-    this.#clients = new LocalClients(host);
-    this.#isForBrowsers = port === "http";
   }
 
   close(): void {
-    this.#clients.close();
+    this.#host.close();
   }
 
   answer(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
     return this.#route(head, exchange, this.#spanOf(head, exchange)).catch((thrown: unknown) => {
       const error = httpErrorOf(thrown);
       if (error.status !== 401 && error.status !== 403) Object.assign(error.headers, this.#clusterHeaders);
-      // If the request comes from the web console, a 401 response names the scheme Bearer. With Basic, the browser would
-      // open its own login dialog.
-      const scheme = this.#isForBrowsers && !head.headers.has("kvraft-console") ? "Basic" : "Bearer";
+      // With Basic, a browser opens its own login dialog. That suits only a person who visits a server's port for browsers.
+      const { server, consolePage } = this.#host;
+      const scheme = server && consolePage && !head.headers.has("kvraft-console") ? "Basic" : "Bearer";
       if (error.status === 401)
         error.headers["WWW-Authenticate"] = `${scheme} realm="kvraft", charset="UTF-8"`;
       return error.response;
@@ -58,13 +51,16 @@ export class HttpApi {
 
   /** What a client needs for a session. The native protocol tells both to everybody. */
   get #clusterHeaders(): HeaderFields | undefined {
-    const { member } = this.#host.services;
+    const member = this.#host.server?.services.member;
     return member && { "Kvraft-Cluster": member.clusterId, "Kvraft-Time": `${member.status.leaseMs}` };
   }
 
   /** Begins a span, which ends when the response is sent or the client is gone. */
   #spanOf({ method, headers }: HttpRequestHead, exchange: Exchange): CallSpan | undefined {
-    const span = this.#host.monitor.tracer?.begin(headers.get("traceparent"), headers.get("tracestate"));
+    const span = this.#host.server?.monitor.tracer?.begin(
+      headers.get("traceparent"),
+      headers.get("tracestate"),
+    );
     if (span === undefined) return undefined;
     exchange.defer(() => {
       span.requestBytes = exchange.requestBytes;
@@ -75,15 +71,15 @@ export class HttpApi {
   }
 
   async #route(head: HttpRequestHead, exchange: Exchange, span: CallSpan | undefined): Promise<HttpResponse> {
-    const [host, turns, clients, guard] = [this.#host, this.#turns, this.#clients, this.#guard];
+    const [host, turns, services] = [this.#host, this.#turns, this.#host.server?.services];
     // Some proxies ask "OPTIONS *" to see whether the server is there.
     if (head.path === "*") return { status: 200, headers: {}, body: "" };
-    const access = { usersOn: host.services.isAuthEnabled, writesAllowed: guard.allowsWrites };
-    const file = this.#isForBrowsers ? consoleFile(head, access, host.keySeparators) : undefined;
+    const { consolePage } = host;
+    const file = consolePage && consoleFile(head, consolePage);
     if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);
     if (span !== undefined) span.route = route.path;
-    const login = await guard.admit(head, exchange, route.isPublic === true);
+    const login = await host.admit(head, exchange, route.isPublic === true);
     if (span !== undefined) span.login = login;
     const parse = (): GivenParameters => parseParameters(ofPath, head.query, route.query ?? []);
     const urlBytes = head.path.length + head.query.length;
@@ -97,12 +93,10 @@ export class HttpApi {
     const counts = route.counts ?? "requests";
     const problem = exchange.use(connectionUses[counts]);
     if (problem !== undefined) throw busy(problem);
-    const release = guard.reserve(counts, body.length);
+    const release = host.work.reserve(counts, body.length);
     const metered = meteredOf({ host, given, body, exchange }, route, login);
-    if (route.isCoordination) host.services.counter?.called(metered, metered.isWrite, lockKeysOf(given));
-    // At a standby, the age includes its lag.
-    const ageMs = given.stale ? host.services.member?.standby.ageMs : undefined;
-    const age = typeof ageMs !== "number" ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
+    if (route.isCoordination) services?.counter?.called(metered, metered.isWrite, lockKeysOf(given));
+    const ageMs = given.stale ? host.watchAge() : undefined;
     let client: KVClient | undefined;
     let refusal: Status | undefined;
     try {
@@ -114,27 +108,34 @@ export class HttpApi {
         body,
         exchange,
         turns,
-        guard,
         login,
         writeOptions: repeatable === undefined ? noOptions : writeOptionsOf(repeatable, head, body),
         get client() {
-          client ??= clients.of({ login, readsStale: given.stale === true }, exchange);
+          client ??= host.clientOf({ login, readsStale: given.stale === true }, exchange);
           return client;
         },
       });
-      const response = route.kind === undefined ? answer : withCountedBody(answer, metered, host.services);
-      const headers = { ...response.headers, ...age, ...this.#clusterHeaders };
+      const response =
+        route.kind === undefined || services === undefined
+          ? answer
+          : withCountedBody(answer, metered, services);
+      const headers = { ...response.headers, ...ageHeaderOf(ageMs?.()), ...this.#clusterHeaders };
       return { status: response.status, headers, body: response.body };
     } catch (error) {
       // That a key is missing may be out of date, too.
-      if (error instanceof HttpError) Object.assign(error.headers, age);
+      if (error instanceof HttpError) Object.assign(error.headers, ageHeaderOf(ageMs?.()));
       refusal = refusedStatusOf(error);
       // This member skipped the credentials because it lags: the leader already has authentication enabled.
-      if (refusal === "ErrUnauthenticated" && login === undefined && hasCredentials(head, exchange))
+      if (
+        refusal === "ErrUnauthenticated" &&
+        services &&
+        login === undefined &&
+        hasCredentials(head, exchange)
+      )
         throw usersUnknown();
       throw error;
     } finally {
-      if (route.kind !== undefined) host.services.requestEnded(route.kind, metered, refusal);
+      if (route.kind !== undefined) services?.requestEnded(route.kind, metered, refusal);
       // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
       // slots. Other work, such as a watch, keeps its slot until its response ends.
       if (route.counts === undefined) release();
@@ -149,7 +150,7 @@ export class HttpApi {
   }
 
   #checkCluster({ cluster }: GivenParameters): void {
-    const own = cluster && this.#host.services.member?.clusterId;
+    const own = cluster && this.#host.clusterId;
     if (own === cluster) return;
     if (own === undefined)
       throw new HttpError(
@@ -171,4 +172,8 @@ export class HttpApi {
         `Cannot use a key of ${key.length} bytes: the limit is ${keyBytes}`,
       );
   }
+}
+
+function ageHeaderOf(ageMs: number | undefined): HeaderFields | undefined {
+  return ageMs === undefined ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
 }

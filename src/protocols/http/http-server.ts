@@ -3,6 +3,7 @@ import type { PortHost } from "../../service/port-host.ts";
 import { HttpListener } from "../http1/http-listener.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
 import { HttpApi } from "./http-api.ts";
+import { ServerHost } from "./server-host.ts";
 
 /** The port of the setting `http`. */
 export class HttpServer {
@@ -26,7 +27,7 @@ export class HttpServer {
       answer: (head, exchange) => this.#api.answer(head, exchange),
     });
     host.monitor.portOpened("http", this.#listener);
-    this.#api = new HttpApi(host, turns, "http");
+    this.#api = new HttpApi(new ServerHost(host, "http"), turns);
   }
 
   get port(): number {

@@ -1,18 +1,12 @@
 import { clientEndsOf, KVClient } from "../../client/kv-client.ts";
 import { Scope } from "../../env/tasks/scope.ts";
-import type { HttpHost } from "../../service/port-host.ts";
+import type { HttpPortHost } from "../../service/port-host.ts";
 import { clientWatchesMax } from "../../wire/history/watch-messages.ts";
-import type { Login } from "../../wire/users/login.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { localDialer } from "../http1/local-dialer.ts";
 import { busy } from "./api-errors.ts";
 import { callMsMax, clientIdleMsMax, clientsMax } from "./api-limits.ts";
-
-/** Whose requests a connection to the own server carries, and whether its reads are stale reads. */
-interface Access {
-  readonly login: Login | undefined;
-  readonly readsStale: boolean;
-}
+import type { ClientAccess } from "./http-host.ts";
 
 interface Kept {
   readonly client: KVClient;
@@ -23,11 +17,11 @@ interface Kept {
 
 /** A pool of in-process KVClients that run HTTP requests. Requests with the same access and remote host share a client. */
 export class LocalClients {
-  readonly #host: HttpHost;
+  readonly #host: HttpPortHost;
   readonly #kept = new Map<string, Kept>();
   readonly #scope: Scope;
 
-  constructor(host: HttpHost) {
+  constructor(host: HttpPortHost) {
     this.#host = host;
     this.#scope = new Scope(host.env.clock);
     this.#scope.every(clientIdleMsMax, () => this.#closeIdle());
@@ -36,7 +30,7 @@ export class LocalClients {
   /**
    * Returns the client for `access`, and keeps it open until `exchange` ends. Throws an HttpError if too many are in use.
    */
-  of(access: Access, exchange: Exchange): KVClient {
+  of(access: ClientAccess, exchange: Exchange): KVClient {
     const { login, readsStale } = access;
     const { remote } = exchange.socket;
     // Include the remote host in the pool key, so that the audit log attributes each request to the right machine.
@@ -57,7 +51,7 @@ export class LocalClients {
     for (const name of this.#kept.keys()) this.#close(name);
   }
 
-  #open(name: string, access: Access, remote: string): Kept {
+  #open(name: string, access: ClientAccess, remote: string): Kept {
     if (this.#scope.isClosed) throw busy("this server is stopping");
     if (this.#kept.size >= clientsMax) this.#makeRoom();
     const { clock, newName } = this.#host.env;

@@ -2,40 +2,31 @@ import { isLoopbackHost } from "../../address/address.ts";
 import type { Credential } from "../../api/calls/users.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import type { Admitted } from "../../service/access/logins.ts";
-import type { HttpHost } from "../../service/port-host.ts";
+import type { HttpPortHost } from "../../service/port-host.ts";
 import type { Login } from "../../wire/users/login.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { HttpError } from "../http1/http-error.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import { busy } from "./api-errors.ts";
-import { bodyShareMax, callMsMax, connectionShares } from "./api-limits.ts";
+import { callMsMax } from "./api-limits.ts";
 import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
 import { checkHost, checkOrigin } from "./browser-guard.ts";
-
-/**
- * A kind of HTTP work, such as "event streams". `connectionShares` limits how much of each kind may run at once. The kind
- * "nothing" is for work that counts against no limit.
- */
-export type ConnectionShare = keyof typeof connectionShares | "nothing";
+import type { WorkLimits } from "./work-limits.ts";
 
 export type HttpPortName = "http" | "main";
 
-/** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
+/** Decides whether a request to a server may run, by checking its origin and its credentials. */
 export class RequestGuard {
-  readonly #host: HttpHost;
+  readonly #host: HttpPortHost;
   readonly #port: HttpPortName;
   readonly #isOpenForWrites: boolean;
-  readonly #underWay = new Map<ConnectionShare, number>();
-  /**
-   * The total size of the bodies of pending requests. A body stays in memory until the cluster answers its request, even if
-   * the client disconnects earlier.
-   */
-  #bodyBytes = 0;
+  readonly #work: WorkLimits;
 
-  constructor(host: HttpHost, port: HttpPortName) {
+  constructor(host: HttpPortHost, port: HttpPortName, work: WorkLimits) {
     const { settings } = host;
     this.#host = host;
     this.#port = port;
+    this.#work = work;
     this.#isOpenForWrites =
       settings !== undefined && (settings.allowWrites || isLoopbackHost(settings.listen.host));
   }
@@ -85,7 +76,7 @@ export class RequestGuard {
   async logIn(credential: Credential, { socket }: Exchange): Promise<Admitted> {
     // The number of concurrent password checks is limited. Logins with a token or a certificate do not count against that
     // limit, so they still work during a flood of password logins.
-    const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
+    const release = this.#work.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
     const { promise, resolve, reject } = Promise.withResolvers<Admitted>();
     let isDecided = false;
     this.#host.services.logIn(
@@ -106,30 +97,6 @@ export class RequestGuard {
     } finally {
       release();
     }
-  }
-
-  /**
-   * Counts a request as running. Returns a function to call when the request ends. Throws an HttpError in two cases:
-   *
-   * - Too many requests of this `kind` are running.
-   * - The request has a body, and the bodies of the running requests already take too much memory.
-   */
-  reserve(kind: ConnectionShare, bodyBytes = 0): () => void {
-    const count = this.#underWay.get(kind) ?? 0;
-    if (
-      kind !== "nothing" &&
-      count >=
-        Math.max(1, Math.floor(this.#host.services.connectionsMaxOf(this.#port) * connectionShares[kind]))
-    )
-      throw busy(`the limit of ${kind} at the same time is ${count}`);
-    if (bodyBytes > 0 && this.#bodyBytes > this.#host.limits.clientBytes * bodyShareMax)
-      throw busy(`requests with ${this.#bodyBytes} bytes wait for the cluster`);
-    this.#bodyBytes += bodyBytes;
-    this.#underWay.set(kind, count + 1);
-    return () => {
-      this.#bodyBytes -= bodyBytes;
-      this.#underWay.set(kind, this.#underWay.get(kind)! - 1);
-    };
   }
 }
 

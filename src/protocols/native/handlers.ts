@@ -2,6 +2,7 @@ import { ServiceError } from "../../api/service-error.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isStale } from "../../rpc/request.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
+import { figuresOf } from "../../service/figures.ts";
 import type { MemberServices } from "../../service/services.ts";
 import { clusterLogin } from "../../wire/users/login.ts";
 import type { UserChange } from "../../wire/users/user-change.ts";
@@ -43,6 +44,7 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       caller.refused("ErrCompacted", text, { oldestRevision });
     },
     activity: (_, caller) => caller.answerLater(services.activity.json()),
+    figures: (_, caller) => caller.answerLater(figuresOf(services).then(JSON.stringify)),
     usage: (request, caller) => caller.answerLater(services.usage.page(caller, request)),
     finalizeUpgrade: (level, caller) =>
       caller.answerLater(services.upgrades.finalize(level, caller.remainingMs)),

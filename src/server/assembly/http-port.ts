@@ -1,7 +1,7 @@
 import { formatAddress } from "../../address/address.ts";
 import type { HttpSettings, ServerConfig } from "../../config/config.ts";
 import { HttpServer } from "../../protocols/http/http-server.ts";
-import type { HttpHost } from "../../service/port-host.ts";
+import type { HttpPortHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 import { portHostOf } from "./port-host-of.ts";
 
@@ -12,8 +12,8 @@ import { portHostOf } from "./port-host-of.ts";
 export function openHttpPort(
   server: KVServer,
   { http, ...config }: Pick<ServerConfig, "limits" | "timings"> & { readonly http: HttpSettings },
-  log: HttpHost["log"],
-  env: HttpHost["env"],
+  log: HttpPortHost["log"],
+  env: HttpPortHost["env"],
 ): HttpServer {
   const tls = server.security.httpTls;
   const port = new HttpServer({ ...portHostOf(server, config), tls, settings: http, env, log });

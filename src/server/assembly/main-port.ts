@@ -3,10 +3,11 @@ import { mainPortProtocolsOf } from "../../config/main-port.ts";
 import type { EtcdPort } from "../../protocols/etcd/etcd-port.ts";
 import { versionFieldsOf } from "../../protocols/etcd/version.ts";
 import { HttpApi } from "../../protocols/http/http-api.ts";
+import { ServerHost } from "../../protocols/http/server-host.ts";
 import { HttpError } from "../../protocols/http1/http-error.ts";
 import { HttpListener, type HttpListenerOptions } from "../../protocols/http1/http-listener.ts";
 import { IterationBudget } from "../../protocols/http1/iteration-budget.ts";
-import type { HttpHost } from "../../service/port-host.ts";
+import type { HttpPortHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 import { portHostOf } from "./port-host-of.ts";
 
@@ -17,8 +18,8 @@ export function extendMainPort(
   server: KVServer,
   config: ServerConfig,
   etcdPort: EtcdPort | undefined,
-  log: HttpHost["log"],
-  env: HttpHost["env"],
+  log: HttpPortHost["log"],
+  env: HttpPortHost["env"],
 ): void {
   const protocols = mainPortProtocolsOf(config);
   const etcd = protocols.includes("etcd") ? etcdPort : undefined;
@@ -26,7 +27,9 @@ export function extendMainPort(
   const { services, monitor, limits, tls } = host;
   const build = { ...host.build, ...(etcd && versionFieldsOf(host.build)) };
   const turns = new IterationBudget(env.clock);
-  const http = protocols.includes("http") ? new HttpApi({ ...host, build }, turns, "main") : undefined;
+  const http = protocols.includes("http")
+    ? new HttpApi(new ServerHost({ ...host, build }, "main"), turns)
+    : undefined;
   const answer: HttpListenerOptions["answer"] = (head, exchange) => {
     if (http !== undefined && (etcd === undefined || !etcdPaths.test(head.path)))
       return http.answer(head, exchange);

@@ -5,7 +5,6 @@ import type { ProcessUsage } from "../../env/process-usage.ts";
 import { ownProfile } from "../../replica/members/profile.ts";
 import type { CallCounts } from "../../service/call-counts.ts";
 import type { ForwardingReport, PortTracer } from "../../service/port-host.ts";
-import { type RequestSummary, summaryOf } from "../../service/request-summary.ts";
 import type { FeatureLevel } from "../../wire/feature-level.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
@@ -121,10 +120,6 @@ export class Monitor {
    */
   get isWorking(): boolean {
     return this.checks("started").every(({ name, isOk }) => isOk || name === "role");
-  }
-
-  summary(): RequestSummary {
-    return summaryOf(this.#options.lifecycle.node?.requestMeter);
   }
 
   /** Counts a response of a side port by its status of HTTP, or its code of gRPC. */

@@ -60,6 +60,7 @@ const requests: [string, number, string, number?][] = [
   ["finalizeUpgrade, level 99", 61, "63"],
   ["memberStatuses", 63, ""],
   ["closeAttempts, other term", 65, "7f01"],
+  ["figures", 66, ""],
   ["servers", 12, ""],
   ["unknown", 99, ""],
 ];

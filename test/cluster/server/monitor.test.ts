@@ -1,6 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { TransactionExecution } from "../../../src/kv/commands/transaction.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
+import { summaryOf } from "../../../src/service/request-summary.ts";
 import { failing, isReady, metric, sumOf } from "../../support/simulated/scrape.ts";
 import { World } from "../../support/simulated/world.ts";
 import { RawClient } from "../service/raw-client.ts";
@@ -60,7 +61,11 @@ test("the metrics count each request once, by its kind, and name no key", async 
   expect(metric(leader, "proposals_applied_total") - applied).toBeWithin(52, 56);
   for (const name of ["is_leader", "ready", "leader_changes_total", "elections_total", "sessions"])
     expect([name, metric(leader, name)]).toEqual([name, 1]);
-  expect(leader.server!.monitor.summary()).toMatchObject({ reads: 2, writes: 52, refusals: 0 });
+  expect(summaryOf(leader.server!.services.member!.meter)).toMatchObject({
+    reads: 2,
+    writes: 52,
+    refusals: 0,
+  });
   const { body } = leader.server!.monitor.scrape();
   expect(body).not.toContain("secret");
   for (const name of ["commit", "apply", "log_sync"])

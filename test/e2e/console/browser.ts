@@ -4,8 +4,24 @@ import { type Browser, chromium, type Page } from "playwright-core";
 /** Null on a machine without Chromium. KVRAFT_CHROMIUM names a browser that is not in the PATH. */
 export const chromiumPath = process.env["KVRAFT_CHROMIUM"] ?? Bun.which("chromium");
 
-export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: chromiumPath!, args: ["--disable-gpu", "--disable-quic"] });
+/** The token of each `kvraft console` whose link a new page counts as having opened, by origin. */
+export const followedLinks: Record<string, string> = {};
+
+export async function launchBrowser(): Promise<Browser> {
+  const browser = await chromium.launch({
+    executablePath: chromiumPath!,
+    args: ["--disable-gpu", "--disable-quic"],
+  });
+  const newContext = browser.newContext.bind(browser);
+  browser.newContext = async (options) => {
+    const context = await newContext(options);
+    for (const [origin, token] of Object.entries(followedLinks))
+      await context.addInitScript(
+        `origin === "${origin}" && sessionStorage.setItem("kvraft-token", "${token}")`,
+      );
+    return context;
+  };
+  return browser;
 }
 
 /** Returns what axe finds on the page, and whether the page is wider than its window. */

@@ -8,6 +8,7 @@ import { cleanUp } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+import { consoleUrlOf, isViaCommand } from "./console-command.ts";
 import { consolePages, startExampleCluster } from "./example-cluster.ts";
 
 // Goal: a person can do in a real browser what the manual says, against three servers of the binary. The tests share
@@ -70,7 +71,11 @@ async function expectAccessible(): Promise<void> {
 describe.skipIf(chromiumPath === null)("the web console", () => {
   beforeAll(async () => {
     const example = await startExampleCluster();
-    [cluster, client, url] = [example.cluster, example.client, example.urls[0]!];
+    [cluster, client, url] = [
+      example.cluster,
+      example.client,
+      await consoleUrlOf(example.cluster, example.urls),
+    ];
     // The start of the browser takes all processors, which would delay the first election.
     browser = await launchBrowser();
     page = await browser.newPage();
@@ -632,50 +637,53 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await see(`${hostname()}, process ${process.pid}`, "td[data-column=Holder]");
   });
 
-  test("manages users and roles, and a user can do only what the roles allow", async () => {
-    const password = "correct horse battery";
-    await client.users.add("root", password);
-    await client.users.grant("root", "admin");
-    await page.goto(`${url}#users`);
-    for (const [button, fields] of [
-      ["New role", { name: "reader" }],
-      ["Grant a permission to reader", { Prefix: "orders/" }],
-      ['Revoke read prefix "orders/" from reader', {}],
-      ["Grant a permission to reader", { Prefix: "config/" }],
-      ["New user", { name: "ann", password, again: password }],
-    ] as const) {
-      await click(button);
-      await save(fields);
-    }
-    await click("Grant a role to ann");
-    await page.selectOption("[name=role]", "reader");
-    await save();
-    await see("annreader", "tr");
-    await expectAccessible();
-    // Leave the page first: it asks for /v1/auth every few seconds, and could take the one silent answer.
-    await page.goto("about:blank");
-    await client.auth.enable();
-    await until(
-      "the server of the console has users on",
-      async () => (await fetch(`${url}v1/kv`)).status === 401,
-    );
-    await page.route("**/v1/auth", () => {}, { times: 1 });
-    await page.goto(`${url}#users`);
-    await see("Connecting", "h1");
-    expect(await flawsOf(page)).toEqual([]);
-    await page.reload();
-    await see("Log in", "h1");
-    expect(await flawsOf(page)).toEqual([]);
-    await save({ user: "ann", password });
-    await openKey("config/search");
-    expect(await page.getByRole("button", { name: /^(Edit|Delete)$/ }).count()).toBe(0);
-    await page.goto(`${url}#keys?prefix=orders/&key=orders/1041`);
-    await see(/orders.*(permi|may not)/i, "[aria-label=Key]");
-    expect(await page.context().cookies()).toEqual([]);
-    await click("Log out ann");
-    await until("the title forgets the cluster", async () => (await page.title()) === "kvraft");
-    await save({ user: "root", password });
-  });
+  test.skipIf(isViaCommand)(
+    "manages users and roles, and a user can do only what the roles allow",
+    async () => {
+      const password = "correct horse battery";
+      await client.users.add("root", password);
+      await client.users.grant("root", "admin");
+      await page.goto(`${url}#users`);
+      for (const [button, fields] of [
+        ["New role", { name: "reader" }],
+        ["Grant a permission to reader", { Prefix: "orders/" }],
+        ['Revoke read prefix "orders/" from reader', {}],
+        ["Grant a permission to reader", { Prefix: "config/" }],
+        ["New user", { name: "ann", password, again: password }],
+      ] as const) {
+        await click(button);
+        await save(fields);
+      }
+      await click("Grant a role to ann");
+      await page.selectOption("[name=role]", "reader");
+      await save();
+      await see("annreader", "tr");
+      await expectAccessible();
+      // Leave the page first: it asks for /v1/auth every few seconds, and could take the one silent answer.
+      await page.goto("about:blank");
+      await client.auth.enable();
+      await until(
+        "the server of the console has users on",
+        async () => (await fetch(`${url}v1/kv`)).status === 401,
+      );
+      await page.route("**/v1/auth", () => {}, { times: 1 });
+      await page.goto(`${url}#users`);
+      await see("Connecting", "h1");
+      expect(await flawsOf(page)).toEqual([]);
+      await page.reload();
+      await see("Log in", "h1");
+      expect(await flawsOf(page)).toEqual([]);
+      await save({ user: "ann", password });
+      await openKey("config/search");
+      expect(await page.getByRole("button", { name: /^(Edit|Delete)$/ }).count()).toBe(0);
+      await page.goto(`${url}#keys?prefix=orders/&key=orders/1041`);
+      await see(/orders.*(permi|may not)/i, "[aria-label=Key]");
+      expect(await page.context().cookies()).toEqual([]);
+      await click("Log out ann");
+      await until("the title forgets the cluster", async () => (await page.title()) === "kvraft");
+      await save({ user: "root", password });
+    },
+  );
 
   test("shows a reserved member, and counts the cluster as healthy", async () => {
     await using single = new Cluster({ nodes: 1, etcd: {} });
@@ -691,7 +699,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await tab.locator("header").first().textContent()).toMatch(/healthy/i);
   });
 
-  test("tells when members and the server itself are gone", async () => {
+  test.skipIf(isViaCommand)("tells when members and the server itself are gone", async () => {
     await page.goto(`${url}#cluster`);
     await see("healthy", "header");
     await Promise.all([cluster.kill9(1), cluster.kill9(2)]);

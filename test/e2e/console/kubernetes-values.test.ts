@@ -4,6 +4,7 @@ import { cleanUp } from "../../support/processes/processes.ts";
 import { storedValues } from "../../unit/protocols/json/kubernetes-values.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+import { consoleUrlOf } from "./console-command.ts";
 
 afterAll(cleanUp);
 
@@ -15,7 +16,7 @@ test.skipIf(chromiumPath === null)(
   "the console reads Kubernetes' values, and hides a Secret until asked",
   async () => {
     await using cluster = new Cluster({ nodes: 1 });
-    const [url] = await startWithHttp(cluster);
+    const url = await consoleUrlOf(cluster, await startWithHttp(cluster));
     await using client = cluster.client();
     await using browser = await launchBrowser();
     const page = await browser.newPage();

@@ -5,6 +5,7 @@ import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { launchBrowser } from "./browser.ts";
+import { consoleUrlOf } from "./console-command.ts";
 import { TeamTab } from "./team-tab.ts";
 
 /** One server without authentication, and a browser, for the tests of a `describe`. */
@@ -17,7 +18,7 @@ export class OpenConsole {
   constructor() {
     beforeAll(async () => {
       this.cluster = new Cluster({ nodes: 1 });
-      [this.url] = await startWithHttp(this.cluster);
+      this.url = await consoleUrlOf(this.cluster, await startWithHttp(this.cluster));
       this.client = this.cluster.client({ timeoutMs: 30_000 });
       this.browser = await launchBrowser();
     });

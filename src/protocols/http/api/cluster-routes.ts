@@ -1,6 +1,4 @@
-import { withFindings } from "../../../api/delays.ts";
 import { saveInThread } from "../../../backup/download.ts";
-import { statusOfReply } from "../../../client/cluster/cluster-status.ts";
 import { KvraftError } from "../../../lib/error.ts";
 import { HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
@@ -16,17 +14,10 @@ export const clusterRoutes: readonly Route[] = [
     name: "status",
     summary: "Show the status of every member. This works without a leader",
     responses: { 200: "Status" },
-    answer: async ({ client, host }) => {
-      const own = (await client.status())[0]!;
-      const peers = (await host.services.askPeersForStatus()).map(
-        ({ member: { nodeId, name, address }, result }) => ({
-          nodeId,
-          name,
-          ...statusOfReply(address, result),
-        }),
-      );
-      const nodes = withFindings([own, ...peers]).sort((a, b) => a.address.localeCompare(b.address));
-      return jsonResponse({ leader: own.leader || null, self: own.nodeId, nodes });
+    answer: async (call) => {
+      const { self, nodes } = await call.host.statusOf(call);
+      nodes.sort((a, b) => a.address.localeCompare(b.address));
+      return jsonResponse({ leader: self?.leader || null, self: self?.nodeId, nodes });
     },
   },
   {

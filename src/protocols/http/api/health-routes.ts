@@ -2,7 +2,7 @@ import { checkLineOf } from "../../../api/conditions.ts";
 import { abridged } from "../../../lib/text.ts";
 import { HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
-import { figuresOfCluster } from "./figures.ts";
+import { serverOf } from "../http-host.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 const questions = {
@@ -43,7 +43,7 @@ export const healthRoutes: readonly Route[] = [
     counts: "nothing",
     answer: async ({ host, headers, turns }) => {
       const { contentType, body } = await turns.run(() =>
-        host.monitor.scrape(headers.get("accept")?.slice(0, 1024)),
+        serverOf(host).monitor.scrape(headers.get("accept")?.slice(0, 1024)),
       );
       return { status: 200, headers: { "Content-Type": contentType }, body };
     },
@@ -55,14 +55,14 @@ export const healthRoutes: readonly Route[] = [
     summary:
       "Count and time the requests of all members since their starts, and tell the size of this member",
     responses: { 200: "Figures" },
-    answer: async ({ host }) => jsonResponse({ ...(await figuresOfCluster(host)), ...host.services.size }),
+    answer: async ({ host }) => jsonResponse(await host.figures()),
   },
 ];
 
 /** Answers a liveness or readiness probe. The body lists checks in the format of Kubernetes, such as `[+]name ok`. */
 function probe(kind: "live" | "ready", { host, given, headers }: ApiCall): HttpResponse {
   const isPrimary = kind === "ready" && given.check === "primary";
-  const all = host.monitor.checks(isPrimary ? "primary" : kind);
+  const all = serverOf(host).monitor.checks(isPrimary ? "primary" : kind);
   const wanted = isPrimary ? undefined : given.check;
   const excluded = given.exclude?.split(",") ?? [];
   const unknown = [wanted, ...excluded].find(

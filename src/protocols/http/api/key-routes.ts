@@ -142,12 +142,12 @@ async function put(call: ApiCall): Promise<HttpResponse> {
 
 /** Judges by this member's copy of the users. The leader decides. */
 function mayRead({ host, login, given }: ApiCall): boolean {
-  return host.services.member?.authorizer.rightsOf(login).mayUse("read", given.key!) !== false;
+  return host.server?.services.member?.authorizer.rightsOf(login).mayUse("read", given.key!) !== false;
 }
 
 /** The user may have got the permission just now, and would then miss the status 201. */
 async function mayReadNow(call: ApiCall): Promise<boolean> {
-  return (await call.host.services.catchUp(permissionsMsMax)) && mayRead(call);
+  return (await call.host.server?.services.catchUp(permissionsMsMax)) === true && mayRead(call);
 }
 
 function written(revision: number, status: number): HttpResponse {
@@ -189,7 +189,7 @@ async function deletePrefix(call: ApiCall): Promise<HttpResponse> {
 
 async function transaction(call: ApiCall): Promise<HttpResponse> {
   const asked = await transactionIn(call);
-  call.host.services.counter?.touchAll(call.metered, asked);
+  call.host.server?.services.counter?.touchAll(call.metered, asked);
   const done = await (hasIdempotencyKey(call) && isReadOnly(asked)
     ? NewTransaction.run(call.client.transaction(), asked)
     : run(call, asked));

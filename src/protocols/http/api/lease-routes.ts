@@ -38,7 +38,7 @@ export const leaseRoutes: readonly Route[] = [
       const { client, host, metered, writeOptions } = call;
       const ttlMs = call.given.ttl;
       if (typeof ttlMs !== "number") throw badRequest("a lease needs a TTL, such as ?ttl=30s");
-      host.services.counter?.askedForLease(metered);
+      host.server?.services.counter?.askedForLease(metered);
       const id = repeatableLeaseIdOf(call);
       const granted = await client.leases
         .grant({ ...writeOptions, ...(id && { id }), ttlMs })

@@ -160,14 +160,14 @@ function queryOf({ after: _, ...given }: GivenParameters): string {
 }
 
 async function history(call: ApiCall): Promise<HttpResponse> {
-  const { client, given, host, turns } = call;
+  const { client, given, host } = call;
   const key = given.key!;
   const page = new ListPage<{ version: KeyVersion; origin: ChangeOrigin }>(call);
   for await (const version of client.versions(key, {
     ...atRevision(given.revision),
     limit: page.rowsMax + 1,
   })) {
-    const origin = await turns.run(() => host.services.originOf(version.revision));
+    const origin = await host.originOf(call, key, version.revision);
     if (!page.add({ version, origin }, key.length + version.value.length)) break;
   }
   return page.response(() => ({

@@ -69,7 +69,7 @@ export class LockRequest {
 
   async #awaitTurn(stop: AbortSignal): Promise<number> {
     for (let isWaiting = false; ;) {
-      if (this.#call.host.services.member?.db.watches.isStranded)
+      if (this.#call.host.server?.services.member?.db.watches.isStranded)
         throw new HttpError(503, "Unreachable", `Cannot take the lock: ${stranded.text}`, "not-done");
       try {
         const { revision, fence, ahead } = await this.#place();

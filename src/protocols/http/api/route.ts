@@ -1,31 +1,22 @@
 import type { CallOptions } from "../../../client/call-options.ts";
-import type { KVClient } from "../../../client/kv-client.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import type { MeteredRequest } from "../../../service/activity/metered-request.ts";
-import type { HttpHost } from "../../../service/port-host.ts";
 import type { Login } from "../../../wire/users/login.ts";
-import type { Exchange } from "../../http1/exchange.ts";
-import type { IterationBudget } from "../../http1/iteration-budget.ts";
 import type { HttpResponse } from "../../http1/response.ts";
-import type { ConnectionShare, RequestGuard } from "../request-guard.ts";
+import type { HostCall, HttpHost } from "../http-host.ts";
+import type { ConnectionShare } from "../work-limits.ts";
 import type { GivenParameters, ParameterName } from "./parameters.ts";
 import type { SchemaName } from "./schemas.ts";
 
 /** A request whose parameters are checked and whose body has arrived. */
-export interface ApiCall {
+export interface ApiCall extends HostCall {
   readonly host: HttpHost;
   readonly given: GivenParameters;
-  readonly headers: ReadonlyMap<string, string>;
   readonly body: Bytes;
-  readonly exchange: Exchange;
-  readonly guard: RequestGuard;
-  readonly turns: IterationBudget;
   readonly metered: MeteredRequest;
   readonly login: Login | undefined;
   /** The options for the write of a route that is one command. */
   readonly writeOptions: CallOptions;
-  /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
-  readonly client: KVClient;
 }
 
 /** One operation of the API. The router and the OpenAPI document both come from the list of routes. */

@@ -1,18 +1,15 @@
 import type { Static, TObject } from "@sinclair/typebox";
-import { userListOf } from "../../../client/users/user-list.ts";
 import { makeRoomForShapes } from "../../../env/shapes.ts";
 import { type Bytes, fromUtf8Strict } from "../../../lib/bytes.ts";
 import { KvraftError } from "../../../lib/error.ts";
-import { usersViewOf } from "../../../service/access/users-view.ts";
-import type { Services } from "../../../service/services.ts";
-import type { Login } from "../../../wire/users/login.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { decodeField, formOf, formsOf } from "../../json/byte-fields.ts";
 import { isJsonObject } from "../../json/document.ts";
-import { permissionJson, roleJson } from "../../json/records.ts";
+import { roleJson } from "../../json/records.ts";
 import { check } from "../../json/schema.ts";
 import { passwordOf, unauthenticated, usersUnknown } from "../authorization.ts";
+import { serverOf } from "../http-host.ts";
 import type { ApiCall, Route } from "./route.ts";
 import { schemas } from "./schemas.ts";
 
@@ -26,17 +23,7 @@ export const userRoutes: readonly Route[] = [
     responses: { 200: "Auth" },
     isPublic: true,
     counts: "nothing",
-    answer: async ({ guard, host, headers, exchange }) => {
-      const visitor = await guard.identify(headers, exchange).catch((error: unknown) => {
-        if (!(error instanceof HttpError && error.status === 401)) throw error;
-      });
-      return jsonResponse({
-        usersOn: host.services.isAuthEnabled,
-        user: visitor?.name || undefined,
-        writesAllowed: guard.allowsWrites,
-        ...ownPermissionsOf(host.services, visitor?.login),
-      });
-    },
+    answer: async (call) => jsonResponse(await call.host.accessOf(call)),
   },
   {
     method: "POST",
@@ -49,7 +36,10 @@ export const userRoutes: readonly Route[] = [
     counts: "nothing",
     answer: async (call) => {
       const { user, password } = await bodyOf(call, schemas.Login);
-      const { token, lifeMs, isUnsure } = await call.guard.logIn(passwordOf(user, password), call.exchange);
+      const { token, lifeMs, isUnsure } = await serverOf(call.host).guard.logIn(
+        passwordOf(user, password),
+        call.exchange,
+      );
       if (isUnsure) throw usersUnknown();
       if (token === "")
         throw unauthenticated("There is no such user. Authentication is disabled, so requests need no token");
@@ -155,20 +145,6 @@ export const userRoutes: readonly Route[] = [
     ),
   ]),
 ];
-
-/**
- * Returns what `user show` prints for the caller, or undefined if no permissions apply. It reads this member's copy of the
- * users, so that the console also opens without a quorum.
- */
-function ownPermissionsOf({ member }: Services, login: Login | undefined): object | undefined {
-  const own = member?.users.userOf(login);
-  if (own === undefined || !member?.authorizer.isEnabled) return undefined;
-  const isAdmin = member.authorizer.rightsOf(login).is("admin");
-  // Only the complete view has the built-in role.
-  const { roles } = userListOf(JSON.stringify(usersViewOf(member.users, own, isAdmin)));
-  const permissions = roles.flatMap(({ name, permissions }) => (own.roles.includes(name) ? permissions : []));
-  return { isAdmin, permissions: permissions.map((permission) => permissionJson(permission)) };
-}
 
 /** Makes a route that changes users or roles. The client library's TypeError for invalid input becomes status 400. */
 function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall) => Promise<void>): Route {

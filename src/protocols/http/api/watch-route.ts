@@ -87,7 +87,7 @@ class EventStream {
     const seen = this.#received === 0 ? before : before + 1;
     // Accept the id just before `from`: a stream with a future `from` sends that id itself.
     const isOwnStart = this.#received === 0 && before + 1 === given.from;
-    if (!headers.get("last-event-id") || isOwnStart || seen <= host.services.revision) return;
+    if (!headers.get("last-event-id") || isOwnStart || seen <= (host.server?.services.revision ?? 0)) return;
     // This member may lag. A watch without `from` starts at the leader's revision, and needs no further permission.
     const { from: _from, encoding: _encoding, ...keys } = given;
     using probe = client.watch({ ...keys, signal: exchange.signal });
@@ -113,7 +113,7 @@ class EventStream {
       for await (const update of this.#watch) {
         const { revision, events } = update;
         if (events.length === 0) await write(progress(Math.max(before, revision)));
-        this.#call.host.services.counter?.sentEvents(this.#call.metered, events);
+        this.#call.host.server?.services.counter?.sentEvents(this.#call.metered, events);
         const bytes = sizeOf(update);
         for (let at = revision === before + 1 ? this.#received : 0; at < events.length; at++) {
           this.#call.exchange.hold(bytes);

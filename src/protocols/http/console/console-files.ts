@@ -30,14 +30,21 @@ const files = new Map([
   ["/console/editor.js", { body: editor, type: "text/javascript" }],
 ]);
 
-/**
- * Returns a file of the web console, or undefined for any other path. The files hold no data, so they need no login.
- * `access` is the answer that `/v1/auth` gives to everybody. The page contains it, which saves a request at the start.
- */
+/** What the page knows before its first request. */
+export interface ConsolePage {
+  /** The answer that `/v1/auth` gives to everybody. With `needsLink`, the token comes with a link, and not from a login. */
+  readonly access: {
+    readonly usersOn: boolean;
+    readonly writesAllowed: boolean;
+    readonly needsLink?: boolean;
+  };
+  readonly keySeparators: string;
+}
+
+/** Returns a file of the web console, or undefined for any other path. The files hold no data, so they need no login. */
 export function consoleFile(
   { method, path, query }: HttpRequestHead,
-  access: { usersOn: boolean; writesAllowed: boolean },
-  keySeparators: string,
+  { access, keySeparators }: ConsolePage,
 ): { body: string; headers: Record<string, string> } | undefined {
   const file = files.get(path);
   if (file === undefined) return undefined;

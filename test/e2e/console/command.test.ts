@@ -1,0 +1,134 @@
+// Goal: `kvraft console` shows a secure cluster as a server's own console does, and only to whoever has its link.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { routes } from "../../../src/protocols/http/api/routes.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
+import { patiently, started } from "../security/main-port-cluster.ts";
+import { chromiumPath, launchBrowser } from "./browser.ts";
+import { startConsole } from "./console-command.ts";
+import { TeamTab } from "./team-tab.ts";
+
+let cluster;
+let browser;
+let shopUrl: string;
+let site: Awaited<ReturnType<typeof startConsole>>;
+
+const open = ({ origin, token }) => TeamTab.openAsAnybody(browser, origin, `#token=${token}`);
+
+describe.skipIf(chromiumPath === null)("kvraft console", () => {
+  beforeAll(async () => {
+    cluster = await started({ nodes: 3 });
+    shopUrl = (
+      await cluster.cli(["user", "add", "shop", "--prefix", "shop/", "--url", patiently])
+    ).stdout.trim();
+    site = await startConsole(["-c", cluster.servers[0].configPath]);
+    browser = await launchBrowser();
+  });
+  afterAll(async () => {
+    await browser?.close();
+    await cluster?.[Symbol.asyncDispose]();
+    await cleanUp();
+  });
+
+  test("gives nothing to a request without the token, of another origin, or for another host", async () => {
+    const right = { Authorization: `Bearer ${site.token}` };
+    const cases = [
+      [401, {}],
+      [401, { Authorization: `Bearer ${site.token.slice(1)}` }],
+      [403, { ...right, Origin: "http://127.0.0.1:1" }],
+      [403, { ...right, "Sec-Fetch-Site": "same-site" }],
+      [403, { ...right, Host: "evil.example" }],
+    ];
+    for (const { method, path } of routes)
+      for (const [status, headers] of cases) {
+        const response = await fetch(site.origin + path.replaceAll(/\{\w+\}/g, "a"), { method, headers });
+        expect([method, path, response.status]).toEqual([method, path, status]);
+      }
+    expect((await fetch(site.origin, { headers: { Host: "evil.example" } })).status).toBe(403);
+    expect(await (await fetch(`${site.origin}/v1/kv/secret`, { headers: right })).text()).toBe("hunter2");
+    await using tab = await TeamTab.openAsAnybody(browser, site.origin, "#keys");
+    await tab.see("Open the link that kvraft console has printed");
+    await tab.go(`#token=${site.token}`);
+    await tab.see("cluster-key", "header");
+  });
+
+  test("with a URL, shows that user's keys, and writes as that user", async () => {
+    const own = await startConsole([], { KVRAFT_URL: shopUrl });
+    const headers = { Authorization: `Bearer ${own.token}` };
+    expect((await fetch(`${own.origin}/v1/kv/shop/tea`, { method: "PUT", body: "3", headers })).status).toBe(
+      201,
+    );
+    expect((await fetch(`${own.origin}/v1/kv/secret`, { headers })).status).toBe(403);
+    await using tab = await open(own);
+    await tab.see("shop", "header");
+    await tab.go("#keys?key=shop/tea");
+    await tab.edit();
+    await tab.page.keyboard.type("0");
+    await tab.save();
+    expect(tab.refusals).toEqual([]);
+    own.child.kill("SIGINT");
+    expect([await own.child.exited, readdirSync(own.cwd)]).toEqual([0, []]);
+  });
+
+  test("with the key, shows the members, the figures, and who has changed a key and when, and saves a backup", async () => {
+    await using tab = await open(site);
+    await tab.see("3 of 3 healthy", "header");
+    expect(tab.page.url()).not.toContain(site.token);
+    await tab.see(/Keys2/, ".summary");
+    const [download] = await Promise.all([
+      tab.page.waitForEvent("download"),
+      tab.page.getByRole("button", { name: /backup/i }).click(),
+    ]);
+    expect(readFileSync(await download.path(), "latin1")).toStartWith("SQLite format 3");
+    const headers = { Authorization: `Bearer ${site.token}` };
+    const { versions } = await (await fetch(`${site.origin}/v1/history/shop/tea`, { headers })).json();
+    expect(versions).toMatchObject(Array(2).fill({ user: "shop", time: expect.any(String) }));
+    expect(await (await fetch(`${site.origin}/v1/figures`, { headers })).json()).toMatchObject({
+      members: 3,
+    });
+  });
+
+  test("at a terminal, opens the browser with no secret in its arguments or variables", async () => {
+    const directory = temporaryDirectory();
+    const seen = join(directory, "seen");
+    writeFileSync(
+      join(directory, "xdg-open"),
+      `#!/bin/sh\n(echo "$1"; env) > ${seen}.new; mv ${seen}.new ${seen}\n`,
+      { mode: 0o755 },
+    );
+    const env = {
+      PATH: `${directory}:/usr/bin:/bin`,
+      DISPLAY: ":99",
+      KVRAFT_URL: shopUrl,
+      TMPDIR: directory,
+    };
+    track(Bun.spawn([binary, "console"], { env, terminal: { data() {} } }));
+    await until("the browser is started", () => existsSync(seen));
+    const [path, ...variables] = readFileSync(seen, "utf8").split("\n");
+    expect([statSync(path).mode & 0o777, variables.join()]).toEqual([
+      0o600,
+      expect.not.stringContaining("kvrafts"),
+    ]);
+    await using page = await browser.newPage();
+    await page.goto(`file://${path}`);
+    await page.locator("header").filter({ hasText: "shop" }).waitFor();
+  });
+
+  test("keeps a watch through a failover, and reads stale data without a quorum", async () => {
+    await using tab = await open(site);
+    await tab.go("#watch?prefix=live/");
+    await tab.see("Live");
+    const leader = await cluster.awaitLeader();
+    cluster.servers[leader].signal("SIGKILL");
+    await cluster.cli(["put", "live/after", "1", patiently]);
+    await tab.see("live/after");
+    await cluster.servers[(leader + 1) % 3].stop();
+    const late = await startConsole(["--timeout", "2s"], { KVRAFT_URL: shopUrl });
+    await using other = await open(late);
+    await other.go("#keys?key=shop/tea");
+    await other.see(/Stale data.*was at most/);
+  });
+});
