@@ -77,6 +77,8 @@ async function feedThread(
         if ("warnings" in message) return message.warnings;
         throw new KvraftError(message.code, message.problem);
       }
+      // The runtime delivers a thread's messages without a pause, and the thread answers an empty chunk at once.
+      await new Promise(setImmediate);
       signal.throwIfAborted();
       const { done, value } = await chunks.next();
       send(done ? { rowCount: source.rowCount } : { chunk: new Uint8Array(value) });
