@@ -5,6 +5,7 @@ import { configTarget } from "./config.ts";
 import { connectionTarget } from "./connection.ts";
 import { entriesTarget } from "./entries.ts";
 import { etcdSnapshotTarget } from "./etcd-snapshot.ts";
+import { firstBytesTarget } from "./first-bytes.ts";
 import { followTarget } from "./follow.ts";
 import { framesTarget } from "./frames.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
@@ -31,6 +32,7 @@ export const targets: readonly FuzzTarget[] = [
   impostorTarget,
   entriesTarget,
   tlsPortTarget,
+  firstBytesTarget,
   identityTarget,
   raftLogTarget,
   writeAheadLogTarget,
