@@ -59,8 +59,10 @@ export async function startSecureEtcd(): Promise<SecureCluster> {
   return { urls, pids: members.map(({ child }) => child.pid), ca, user: "root", password };
 }
 
-/** `url` is for the library. `httpUrls` are on loopback, where HTTP needs a login but has no TLS. */
-export function startSecureKvraft(program: string): SecureCluster & { url: string; httpUrls: string[] } {
+/** `url` is for the library, and `mainUrls` name the main ports. `httpUrls` are on loopback, where HTTP needs a login but has no TLS. */
+export function startSecureKvraft(
+  program: string,
+): SecureCluster & { url: string; mainUrls: string[]; httpUrls: string[] } {
   const [cwd, all] = [temporaryDirectory(), freePorts(9).map((port) => `127.0.0.1:${port}`)];
   const [servers, etcd, http] = [all.slice(0, 3), all.slice(3, 6), all.slice(6)];
   outputOf([program, "cert", "key", "--dir", cwd]);
@@ -84,7 +86,8 @@ export function startSecureKvraft(program: string): SecureCluster & { url: strin
   writeFileSync(ca, administer("cert", "export"));
   const password = /:([^:@]+)@/.exec(url)[1];
   const [urls, httpUrls] = [etcd.map((each) => `https://${each}`), http.map((each) => `http://${each}`)];
-  return { urls, pids, ca, user: "app", password, url, httpUrls };
+  const mainUrls = servers.map((each) => `https://${each}`);
+  return { urls, pids, ca, user: "app", password, url, mainUrls, httpUrls };
 }
 
 /** Logs in at etcd's JSON gateway. Resolves with a function that calls a method there, and with the leader's index. */

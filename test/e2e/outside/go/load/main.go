@@ -5,11 +5,14 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"flag"
 	"fmt"
 	"log"
 	"math"
 	"math/rand"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +25,7 @@ import (
 
 var (
 	ctx          = context.Background()
+	config       = clientv3.Config{DialTimeout: time.Minute}
 	client       *clientv3.Client
 	clients      []*clientv3.Client
 	medium       = strings.Repeat("v", 16_384)
@@ -82,6 +86,43 @@ var workloads = map[string]workload{
 		}
 		return func() { must(client.Put(ctx, "watched", small)) }
 	}},
+	"txn": {func() {}, func(caller int) func() {
+		key := fmt.Sprint("txn/", caller)
+		revision := must(client.Put(ctx, key, small)).Header.Revision
+		return func() {
+			isUnchanged := clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+			answer := must(client.Txn(ctx).If(isUnchanged).Then(clientv3.OpPut(key, small)).Commit())
+			expect(answer.Succeeded)
+			revision = answer.Header.Revision
+		}
+	}},
+	"list": {func() {
+		inBatches(500, func(at int) clientv3.Op { return clientv3.OpPut("list/"+keyOf(at), small) })
+	}, each(func() { expect(len(must(client.Get(ctx, "list/", clientv3.WithPrefix())).Kvs) == 500) })},
+	"watch": {func() {}, func(caller int) func() {
+		key := fmt.Sprint("watch/", caller)
+		events := client.Watch(ctx, key, clientv3.WithRev(must(client.Put(ctx, key, small)).Header.Revision+1))
+		return func() {
+			revision := must(client.Put(ctx, key, small)).Header.Revision
+			page := <-events
+			// A member of etcd may refuse a token that another one has just issued.
+			if page.Err() != nil {
+				log.Print(page.Err())
+				events = client.Watch(ctx, key, clientv3.WithRev(revision))
+				page = <-events
+			}
+			expect(len(must(page.Events, page.Err())) == 1)
+		}
+	}},
+	"mutex": {func() {}, func(caller int) func() {
+		mutex := concurrency.NewMutex(must(concurrency.NewSession(client)), fmt.Sprint("mutex/", caller))
+		return func() { expect(mutex.Lock(ctx) == nil && mutex.Unlock(ctx) == nil) }
+	}},
+	"login": {func() {}, each(func() {
+		own := must(clientv3.New(config))
+		defer own.Close()
+		must(own.Get(ctx, "none"))
+	})},
 	"mixed": {fill(100_000, small), func(caller int) func() {
 		zipf := rand.NewZipf(rand.New(rand.NewSource(int64(caller))), 1.01, 1, 99_999)
 		return func() {
@@ -136,9 +177,17 @@ func main() {
 	total := flag.Int64("count", 0, "ends after so many requests instead, and compacts the history before them")
 	rate := flag.Float64("rate", math.Inf(1), "requests per second")
 	connections := flag.Int("connections", 1, "clients that the callers of the workload puts share")
+	ca := flag.String("cacert", "", "")
+	flag.StringVar(&config.Username, "user", "", "")
+	flag.StringVar(&config.Password, "password", "", "")
 	flag.Parse()
+	config.Endpoints = strings.Split(*endpoints, ",")
+	if *ca != "" {
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		expect(config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(*ca))))
+	}
 	for range *connections {
-		client = must(clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 10 * time.Second}))
+		client = must(clientv3.New(config))
 		clients = append(clients, client)
 	}
 	if *prepares {
