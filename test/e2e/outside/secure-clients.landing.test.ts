@@ -48,9 +48,9 @@ test.each(Object.entries({ "Node.js": [runtimes.node], Bun: [runtimes.bun], Deno
   },
 );
 
-test("etcdctl reads the user's prefix, and nothing else", async () => {
+test.each([5001, 2379])("on port %d, etcdctl reads the user's prefix, and nothing else", async (port) => {
   const etcdctl = `${await goProgram("etcdctl")} --cacert ca.crt --user shop:${password} \\
-    --endpoints https://db1:2379,https://db2:2379 --dial-timeout 60s --command-timeout 60s`;
+    --endpoints https://db1:${port},https://db2:${port} --dial-timeout 60s --command-timeout 60s`;
   expect(await application.run(`${etcdctl} get shop/tea`)).toBe("shop/tea\n3\n");
   expect(await application.run(`${etcdctl} get other`)).toContain("permission denied");
 });
@@ -62,7 +62,7 @@ test("Python verifies the server strictly", async () => {
 context = ssl.create_default_context(cafile="ca.crt")
 context.verify_flags |= ssl.VERIFY_X509_STRICT
 print(urllib.request.urlopen("https://db3:8001/livez", context=context).status)
-print(requests.get("https://db3:8001/v1/kv/shop/tea", auth=("shop", "${password}"), verify="ca.crt").text)
+print(requests.get("https://db3:5001/v1/kv/shop/tea", auth=("shop", "${password}"), verify="ca.crt").text)
 `,
   );
   const python = join(await installPythonPackages("requests==2.32.5"), "python");
