@@ -57,6 +57,12 @@ test-rest: ## What `make test` leaves out of unit, e2e and searches. SLOW=1 trie
 test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed in the cache directory (needs Debian, Go, Python, micromamba): ONLY=nginx, LANES=2
 unit searches e2e test-landing test-rest test-outside:
 	@$(RUN) $(@:test-%=%)
+PYTHON_TOOLS := $(CURDIR)/node_modules/.python/bin
+test-python: dist/kvraft python-package ## The Python client: lint, format, types, its derived form, and its tests against the binary (needs Python)
+	cd python && $(PYTHON_TOOLS)/ruff check . && $(PYTHON_TOOLS)/ruff format --check . && $(PYTHON_TOOLS)/mypy
+	cd python && $(PYTHON_TOOLS)/python derive.py --check && $(PYTHON_TOOLS)/pytest --quiet
+python-format: $(PYTHON_TOOLS)/.installed ## Format the Python client, and derive its synchronous form (needs Python)
+	cd python && $(PYTHON_TOOLS)/ruff format . && $(PYTHON_TOOLS)/python derive.py
 test-all: test ## test, then test-rest
 	@$(MAKE) $(AGAIN) test-rest
 MACHINE_PROGRAMS := dist/kvraft dist/program/main.js dist/targets/linux-arm64/kvraft
@@ -95,6 +101,9 @@ bench: $(BENCH) ## One benchmark: NAME=store. NAME=list names them all. Without 
 ## Packages and installation
 library: dist/.library ## Compile the library to JavaScript with declarations, which `npm pack` makes a package of
 client: dist/kvraft-client-$(VERSION).tgz ## Pack the client alone, as dist/kvraft-client-VERSION.tgz
+python-package: $(PYTHON_TOOLS)/.installed ## The wheel and the sdist of the Python client, in dist/python (needs Python)
+	@rm -rf dist/python
+	$(PYTHON_TOOLS)/python -m build --quiet --no-isolation --outdir dist/python python
 PREFIX ?= /usr/local
 # The shell, sed or systemd would interpret these characters.
 PREFIX_FLAWS = $(strip $(foreach char," ' ` \ $$ % & |,$(findstring $(char),$(PREFIX))))
@@ -104,7 +113,7 @@ install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary 
 	@ops/package/install-built.sh "$(PREFIX)" "$(DESTDIR)"
 uninstall: ## Remove what `make install` has installed; configuration and data stay
 	rm -f "$(DESTDIR)$(PREFIX)/bin/kvraft" "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
-release: dist/program/main.js client ## Archives, image, packages, client, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go): TARGETS=linux-x64,darwin-arm64, ROOTS=directory
+release: dist/program/main.js client python-package ## Archives, image, packages, clients, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go, Python): TARGETS=linux-x64,darwin-arm64, ROOTS=directory
 	@ops/release/release.sh
 LINUX_BINARIES := $(patsubst %,dist/targets/%/kvraft,$(subst $(COMMA), ,$(or $(TARGETS),linux-x64 linux-arm64)))
 image: $(LINUX_BINARIES) ## The container image and kubeadm's variant, as OCI archives in dist/release (needs Debian): TARGETS=linux-x64
@@ -119,6 +128,10 @@ $(STAMP): package.json package-lock.json
 	elif command -v bun >/dev/null; then bun install --frozen-lockfile; \
 	else echo 'Cannot install the dependencies: neither npm nor bun is on the PATH; install Node.js, which brings npm' >&2; exit 1; fi
 	@$(BUN) --version >/dev/null 2>&1 || $$(command -v node || command -v bun) node_modules/bun/install.js
+	@touch $@
+$(PYTHON_TOOLS)/.installed: python/pyproject.toml | $(STAMP)
+	python3 -m venv node_modules/.python
+	$(PYTHON_TOOLS)/pip install --quiet --disable-pip-version-check --group python/pyproject.toml:dev
 	@touch $@
 $(SCHEMATHESIS): | $(STAMP)
 	python3 -m venv node_modules/.schemathesis

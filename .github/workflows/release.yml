@@ -88,6 +88,9 @@ jobs:
         with:
           go-version-file: test/e2e/outside/go/go.mod
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: python/pyproject.toml
       - name: Install what starts the binary for arm64
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"

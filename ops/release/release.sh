@@ -78,7 +78,8 @@ if ((${#glibc_binaries[@]} > 0)); then
 fi
 ops/release/chart.sh "$out"
 "$bun" ops/release/sbom.ts > "$out/kvraft-$version.cdx.json"
-cp ops/install.sh "dist/kvraft-client-$version.tgz" "$out"
+# The sdist stays in dist/python, because its name would pass for that of an archive.
+cp ops/install.sh "dist/kvraft-client-$version.tgz" "dist/python/kvraft-$version-py3-none-any.whl" "$out"
 cd "$out"
 sha256sum -- kvraft* install.sh > SHA256SUMS
 echo "The release is in $out. Publish this checksum with it: $(sha256sum SHA256SUMS)"

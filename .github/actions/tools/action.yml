@@ -14,6 +14,9 @@ runs:
         go-version-file: test/e2e/outside/go/go.mod
         # The next cache has the built programs.
         cache: false
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: python/pyproject.toml
     # Each program in the cache is named after what it is built from, so an older cache is safe to use.
     - uses: actions/cache@v5
       with:

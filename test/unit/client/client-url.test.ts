@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
+import { formatAddress } from "../../../src/address/address.ts";
 import { formatClientUrl, parseClientUrl } from "../../../src/client/client-url.ts";
+import vectors from "../../support/vectors/urls.json" with { type: "json" };
 
 const der = Buffer.concat([Buffer.from([0x30, 0x82, 1, 0]), Buffer.alloc(256, 0xfb)]).toString("base64url");
 
@@ -35,4 +37,17 @@ test.each([
 ])("refuses URL %# without quoting it", (text, reason) => {
   expect(() => parseClientUrl(text)).toThrow(reason);
   expect(() => parseClientUrl(text)).not.toThrow("SECRET");
+});
+
+test("a URL means what the vectors for all languages say", () => {
+  for (const { url, ...meaning } of vectors.urls) {
+    const { servers, login, tls } = parseClientUrl(url);
+    expect({
+      servers: servers.map(formatAddress),
+      login: login && [login.user, login.password],
+      authorities: tls && (tls.ca ?? "").split("BEGIN").length - 1,
+    }).toEqual(meaning);
+  }
+  for (const { url, problem } of vectors.invalid)
+    expect(() => parseClientUrl(url)).toThrow(new RegExp(`^(?!.*SECRET).*${problem}`));
 });

@@ -1,0 +1,339 @@
+import json
+import math
+import os
+import random
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from typing import Any, Self
+from urllib.parse import parse_qsl
+
+from .. import _statements as statements
+from .._errors import Conflict, Error, LockLost
+from .._http import Response, now
+from .._records import Record, TxnResult, field_bytes, record_of, record_of_headers, result_of
+from .._statements import Condition, Operation, fields_of, lifetime_of
+from .._url import parse_url
+from .._values import (
+    Duration,
+    Key,
+    Query,
+    Value,
+    bytes_of,
+    json_bytes,
+    key_hex,
+    prefix_hex,
+    range_query,
+    seconds_of,
+    whole,
+)
+from .cluster import Cluster, Request
+from .leases import Lease, Lock, Registration
+from .runtime import sleep
+from .watch import Watch
+
+_PAGE_ROWS_MAX = 10_000
+_DELETED_KEYS_MAX = 5_000
+
+
+def connect(url: str | None = None, *, timeout: Duration = 10) -> Client:
+    """Returns a client for `url`, or for KVRAFT_URL. It connects at its first call.
+
+    `timeout` is the longest time of a call, with all its attempts.
+    """
+    if url is None:
+        url = os.environ.get("KVRAFT_URL")
+        if not url:
+            raise ValueError('KVRAFT_URL is not set, or empty; "kvraft user add NAME --url" prints a URL')
+    return Client(Cluster(parse_url(url), seconds_of("timeout", timeout)))
+
+
+class Client:
+    """The client of one cluster. `connect` makes one."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+
+    def __repr__(self) -> str:
+        return f"<kvraft client of {self._cluster!r}>"
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Closes the idle connections. Later calls fail with the code Closed."""
+        self._cluster.close()
+
+    async def get(self, key: Key) -> bytes | None:
+        response = await self._get(key_hex(key))
+        return None if response is None else response.body
+
+    async def get_text(self, key: Key) -> str | None:
+        value = await self.get(key)
+        return None if value is None else value.decode()
+
+    async def get_json(self, key: Key, default: Any = None) -> Any:
+        value = await self.get(key)
+        return default if value is None else json.loads(value)
+
+    async def get_record(self, key: Key) -> Record | None:
+        digits = key_hex(key)
+        response = await self._get(digits)
+        return (
+            None
+            if response is None
+            else record_of_headers(bytes.fromhex(digits), response.body, response.headers)
+        )
+
+    async def _get(self, digits: str) -> Response | None:
+        try:
+            return await self._cluster.call(Request("GET", f"/v1/kv/{digits}", {"encoding": "hex"}))
+        except Error as error:
+            if error.code != "ErrNoKey":
+                raise
+            return None
+
+    def scan(
+        self,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        after: Key | None = None,
+        reverse: bool = False,
+        limit: int | None = None,
+    ) -> AsyncIterator[Record]:
+        """Yields the records of a range, all of one revision. `after` continues behind a key, in either direction."""
+        query = range_query(prefix, start, end)
+        if after is not None and reverse:
+            query["end"] = min(key_hex(after), str(query.get("end", "g")))
+        elif after is not None:
+            query["after"] = key_hex(after)
+        return self._scan(
+            query | {"reverse": int(reverse)}, math.inf if limit is None else whole("limit", limit, 0)
+        )
+
+    async def _scan(self, query: Query, left: float) -> AsyncIterator[Record]:
+        while left > 0:
+            request = Request("GET", "/v1/kv", query | {"limit": int(min(left, _PAGE_ROWS_MAX))})
+            page = (await self._cluster.call(request)).json()
+            for fields in page["records"]:
+                yield record_of(fields)
+            left = left - len(page["records"]) if page["more"] else 0
+            query = {
+                name: text
+                for name, text in parse_qsl(page.get("nextQuery", "?")[1:], True)
+                if name != "cluster"
+            }
+
+    async def put(
+        self,
+        key: Key,
+        value: Value,
+        *,
+        ttl: Duration | None = None,
+        lease: Lease | None = None,
+        if_revision: int | None = None,
+        if_missing: bool = False,
+        while_held: Lock | None = None,
+    ) -> int:
+        """Returns the revision. Without `ttl` and `lease`, the key stays for ever. A false condition raises Conflict."""
+        if if_missing and if_revision is not None:
+            raise ValueError("Cannot put with both if_missing and if_revision; give one of them")
+        wanted = 0 if if_missing else None if if_revision is None else whole("if_revision", if_revision, 0)
+        if while_held is None:
+            return await self._put(key, bytes_of(value), lifetime_of(ttl, lease), wanted)
+        operation = statements.put(key, value, ttl=ttl, lease=lease)
+        return (await self._write_if(key, wanted, operation, while_held)).revision
+
+    async def put_json(
+        self,
+        key: Key,
+        value: Any,
+        *,
+        ttl: Duration | None = None,
+        lease: Lease | None = None,
+        if_revision: int | None = None,
+        if_missing: bool = False,
+        while_held: Lock | None = None,
+    ) -> int:
+        """Like `put`. Raises ValueError for NaN and the infinities."""
+        return await self.put(
+            key,
+            json_bytes(value),
+            ttl=ttl,
+            lease=lease,
+            if_revision=if_revision,
+            if_missing=if_missing,
+            while_held=while_held,
+        )
+
+    async def _put(self, key: Key, value: bytes, lifetime: Query, wanted: int | None) -> int:
+        headers = {} if wanted is None else {"If-Match": f'"{wanted}"'} if wanted else {"If-None-Match": "*"}
+        request = Request(
+            "PUT", f"/v1/kv/{key_hex(key)}", {"encoding": "hex", **lifetime}, value, headers, True
+        )
+        return int((await self._cluster.call(request)).headers["kvraft-revision"])
+
+    async def _write_if(
+        self, key: Key, wanted: int | None, operation: Operation, lock: Lock | None
+    ) -> TxnResult:
+        when = [] if wanted is None else [statements.modified(key, "=", wanted)]
+        done = await self.txn(when=when, then=[operation], while_held=lock)
+        if not done.succeeded:
+            raise Conflict("The condition is false, so nothing has changed", "ConditionFalse", "done")
+        return done
+
+    async def put_many[K: Key](
+        self, items: Mapping[K, Value], *, ttl: Duration | None = None, lease: Lease | None = None
+    ) -> int:
+        """Puts all items in one transaction, and returns its revision."""
+        if not isinstance(items, Mapping):
+            raise TypeError(f"Cannot put a {type(items).__name__}: wanted a dict of keys and values")
+        return await self._apply(
+            [statements.put(key, value, ttl=ttl, lease=lease) for key, value in items.items()]
+        )
+
+    async def _apply(self, operations: list[Operation]) -> int:
+        """For operations whose results are not needed, which a failover loses if they are large."""
+        try:
+            return (await self.txn(then=operations)).revision
+        except Error as error:
+            if error.code != "ErrResultGone" or error.revision is None:
+                raise
+            return error.revision
+
+    async def delete(
+        self, key: Key, *, if_revision: int | None = None, while_held: Lock | None = None
+    ) -> bool:
+        """Returns whether the key existed."""
+        return bool((await self._write_if(key, if_revision, statements.delete(key), while_held)).results[0])
+
+    async def delete_prefix(self, prefix: Key) -> int:
+        """Returns the number of deleted keys. More than 10,000 are deleted in slices, and so not atomically."""
+        query: Query = {"encoding": "hex", "prefix": prefix_hex(prefix)}
+        if not query["prefix"]:
+            raise ValueError("Cannot delete an empty prefix, which means all keys; use kvraft delete --all")
+        try:
+            return int(
+                (await self._cluster.call(Request("DELETE", "/v1/kv", query, is_write=True))).json()[
+                    "deleted"
+                ]
+            )
+        except Error as error:
+            if error.code != "ErrTooMuch" or error.outcome == "unknown":
+                raise
+        deleted, query = 0, query | {"keys": 1, "limit": _DELETED_KEYS_MAX}
+        while True:
+            page = (await self._cluster.call(Request("GET", "/v1/kv", query))).json()
+            keys = [field_bytes(fields, "key") for fields in page["records"]]
+            await self._apply([statements.delete(key) for key in keys])
+            deleted += len(keys)
+            if not page["more"]:
+                return deleted
+            query["after"] = keys[-1].hex()
+
+    async def increment(
+        self,
+        key: Key,
+        by: int = 1,
+        *,
+        min: int | None = None,
+        max: int | None = None,
+        ttl: Duration | None = None,
+        while_held: Lock | None = None,
+    ) -> int:
+        """Returns the sum. A missing key counts as 0. Beyond a bound, raises OutOfBounds."""
+        operation = statements.increment(key, by, min=min, max=max, ttl=ttl)
+        return int((await self.txn(then=[operation], while_held=while_held)).results[0])
+
+    async def modify(self, key: Key, change: Callable[[bytes | None], Value]) -> bytes:
+        """Stores and returns what `change` makes of the value, and keeps the key's lifetime.
+
+        If another client has written meanwhile, `change` runs again. After the timeout, that raises Conflict.
+        """
+        deadline, pause = now() + self._cluster.timeout, 0.002
+        while True:
+            record = await self.get_record(key)
+            value = bytes_of(change(None if record is None else record.value))
+            try:
+                await self._put(
+                    key, value, {"ttl": "keep", "lease": "keep"}, 0 if record is None else record.modified
+                )
+                return value
+            except Conflict:
+                if now() >= deadline:
+                    raise
+            await sleep(random.uniform(0, pause))
+            pause = min(2 * pause, 0.1)
+
+    async def modify_json(self, key: Key, change: Callable[[Any], Any], default: Any = None) -> Any:
+        """Like `modify`. For a missing key, `change` gets a copy of `default`. It must return the new value."""
+        initial = json_bytes(default)
+
+        def changed(value: bytes | None) -> bytes:
+            result = change(json.loads(initial if value is None else value))
+            if result is None:
+                raise TypeError("Cannot modify the key: the function has returned None; return the new value")
+            return json_bytes(result)
+
+        return json.loads(await self.modify(key, changed))
+
+    async def txn(
+        self,
+        *,
+        when: Iterable[Condition] = (),
+        then: Iterable[Operation] = (),
+        otherwise: Iterable[Operation] = (),
+        while_held: Lock | None = None,
+    ) -> TxnResult:
+        """Runs `then` if all of `when` are true, and else `otherwise`, atomically."""
+        body: dict[str, Any] = {
+            "if": fields_of(Condition, "when", when),
+            "then": fields_of(Operation, "then", then),
+            "else": fields_of(Operation, "otherwise", otherwise),
+        }
+        if while_held is not None:
+            if not isinstance(while_held, Lock):
+                raise TypeError(f"Cannot use a {type(while_held).__name__} as while_held: wanted a lock")
+            body = {"if": [while_held.is_held.fields], "then": [{"type": "txn", **body}]}
+        done = (
+            await self._cluster.call(Request("POST", "/v1/txn", body=json_bytes(body), is_write=True))
+        ).json()
+        if while_held is not None and done["branch"] == "else":
+            raise LockLost("The lock is no longer held, so nothing has changed", "LockLost", "done")
+        own = done if while_held is None else done["results"][0]
+        return TxnResult(
+            own["branch"] == "then", done["revision"], [result_of(each) for each in own["results"]]
+        )
+
+    def watch(
+        self,
+        key: Key | None = None,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        after: int | None = None,
+    ) -> Watch:
+        """Watches a key or a range in a with statement: from its start, or from the changes after a revision."""
+        query = range_query(prefix, start, end)
+        if (key is None) == (len(query) == 1):
+            raise ValueError('Cannot watch: give either a key or a range, such as prefix="shop/"')
+        if key is not None:
+            query["key"] = key_hex(key)
+        return Watch(self._cluster, query, None if after is None else whole("after", after, 0))
+
+    def lease(self, ttl: Duration = 10) -> Lease:
+        return Lease(self._cluster, seconds_of("ttl", ttl, 0.1))
+
+    def lock(self, name: Key, *, wait: Duration | None = None, ttl: Duration = 10) -> Lock:
+        """Waits for ever, or raises LockTimeout after `wait`. A holder that dies keeps the lock for `ttl`."""
+        if not key_hex(name):
+            raise ValueError("Cannot take a lock without a name")
+        seconds = math.inf if wait is None else seconds_of("wait", wait, 0)
+        return Lock(self._cluster, name, seconds_of("ttl", ttl, 0.1), seconds)
+
+    def register(self, key: Key, value: Value, *, ttl: Duration = 10) -> Registration:
+        return Registration(self._cluster, key, value, seconds_of("ttl", ttl, 0.1))

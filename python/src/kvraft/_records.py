@@ -1,0 +1,94 @@
+"""What the calls return, and how it is read from an answer."""
+
+import base64
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any, Literal
+
+
+@dataclass(frozen=True, slots=True)
+class Record:
+    """A key with its value. `created` and `modified` are revisions, and `count` is its number of versions."""
+
+    key: bytes
+    value: bytes = field(repr=False)
+    created: int
+    modified: int
+    count: int
+    lease: str | None
+    expires: datetime | None
+
+    @property
+    def text(self) -> str:
+        return self.value.decode()
+
+    def json(self) -> Any:
+        return json.loads(self.value)
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    """One change of a key. Only a put has a `record`."""
+
+    type: Literal["put", "delete", "expired"]
+    revision: int
+    key: bytes
+    record: Record | None
+
+
+@dataclass(frozen=True, slots=True)
+class TxnResult:
+    succeeded: bool
+    """Whether all conditions were true."""
+    revision: int
+    results: list[Any]
+    """For each operation that ran: a get's Record or None, an increment's sum, a delete's count, or None."""
+
+    def __bool__(self) -> bool:
+        return self.succeeded
+
+
+def field_bytes(fields: dict[str, Any], name: str) -> bytes:
+    text: str | None = fields.get(name)
+    return base64.b64decode(fields[name + "Base64"]) if text is None else text.encode()
+
+
+def record_of(fields: dict[str, Any]) -> Record:
+    expires = fields.get("expires")
+    return Record(
+        field_bytes(fields, "key"),
+        field_bytes(fields, "value"),
+        fields["created"],
+        fields["modified"],
+        fields["count"],
+        fields.get("lease"),
+        expires and datetime.fromisoformat(expires),
+    )
+
+
+def record_of_headers(key: bytes, value: bytes, headers: Mapping[str, str]) -> Record:
+    expires = headers.get("kvraft-expires")
+    return Record(
+        key,
+        value,
+        int(headers["kvraft-created"]),
+        int(headers["kvraft-modified"]),
+        int(headers["kvraft-count"]),
+        headers.get("kvraft-lease"),
+        None if expires is None else datetime.fromisoformat(expires),
+    )
+
+
+def event_of(fields: dict[str, Any]) -> Event:
+    record = record_of(fields) if fields["type"] == "put" else None
+    return Event(fields["type"], fields["revision"], field_bytes(fields, "key"), record)
+
+
+def result_of(fields: dict[str, Any] | None) -> Record | int | None:
+    if fields is None or "ok" in fields:
+        return None
+    if "created" in fields:
+        return record_of(fields)
+    return int(fields["deleted"] if "deleted" in fields else fields["value"])

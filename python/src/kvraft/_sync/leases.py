@@ -1,0 +1,243 @@
+# Derived from ../_async/leases.py by derive.py. Do not edit.
+"""Leases that are renewed in the background, and the locks and registrations that rest on them."""
+
+import contextlib
+import logging
+import math
+import os
+import socket
+from collections.abc import Callable
+from typing import Self
+
+from .. import _statements as statements
+from .._errors import Error, LeaseLost, LockLost
+from .._http import now
+from .._records import field_bytes
+from .._values import Key, Query, Value, bytes_of, json_bytes, key_hex, ttl_text
+from .cluster import FIRST_ATTEMPT, Cluster, Request
+from .runtime import Background, Signal
+
+_log = logging.getLogger("kvraft")
+_WAIT_MAX = 86_400
+_WAITER_SILENCE_MAX = 10
+
+
+class Lease:
+    """Its keys are deleted when the with statement ends, or `ttl` seconds after the process has died."""
+
+    def __init__(self, cluster: Cluster, ttl: float) -> None:
+        self.ttl = ttl
+        self._cluster = cluster
+        self._id: str | None = None
+        self._lost_at = -math.inf
+        self._ended = Signal()
+        self._renewals: Background | None = None
+        self._pid = os.getpid()
+
+    @property
+    def id(self) -> str:
+        if self._id is None:
+            raise ValueError("Cannot use a lease or a lock outside of its with statement")
+        return self._id
+
+    @property
+    def lost(self) -> bool:
+        """True for good once nine tenths of the TTL have passed since the last confirmed renewal was sent."""
+        if now() >= self._lost_at:
+            self._lost_at = -math.inf
+        return self._lost_at == -math.inf
+
+    def wait_lost(self, timeout: float = math.inf) -> bool:
+        """Returns `lost`, as soon as that is true, or after `timeout` seconds."""
+        deadline = now() + timeout
+        while not self.lost and now() < deadline:
+            self._ended.wait(max(0, min(self._lost_at, deadline) - now()))
+        return self.lost
+
+    def __enter__(self) -> Self:
+        if self._id is not None:
+            raise ValueError("Cannot enter a lease or a lock twice; ask the client for a new one")
+        self._pid, sent_at = os.getpid(), now()
+        request = Request("POST", "/v1/leases", {"ttl": ttl_text(self.ttl)}, is_write=True)
+        self._id = (self._cluster.call(request)).json()["id"]
+        # A grant that has waited for an election says too little about when the lease ends.
+        if now() - sent_at > self.ttl / 3:
+            sent_at = self._renew(self._cluster.timeout)
+        self._lost_at = sent_at + 0.9 * self.ttl
+        self._renewals = Background(self._keep_alive)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.revoke()
+
+    def revoke(self) -> None:
+        """Ends the lease. If no server answers, it expires instead. In a child of a fork, this does nothing."""
+        if self._pid != os.getpid() or self._renewals is None:
+            return
+        renewals, self._renewals = self._renewals, None
+        self._end()
+        renewals.cancel()
+        try:
+            request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True)
+            self._cluster.call(request, min(self.ttl, self._cluster.timeout))
+        except LeaseLost:
+            pass
+        except Error as error:
+            _log.warning("Cannot revoke the lease %s, which expires instead: %s", self.id, error)
+
+    def _end(self) -> None:
+        self._lost_at = -math.inf
+        self._ended.set()
+
+    def _renew(self, timeout: float) -> float:
+        """Returns when the confirmed attempt was sent."""
+        sent_at = now()
+
+        def note_attempt() -> Query:
+            nonlocal sent_at
+            sent_at = now()
+            return {}
+
+        patience = min(FIRST_ATTEMPT, self.ttl / 6)
+        self._cluster.call(
+            Request("POST", f"/v1/leases/{self.id}/renew", note_attempt, patience=patience), timeout
+        )
+        return sent_at
+
+    def _keep_alive(self) -> None:
+        try:
+            while not self._ended.wait(max(0, self._lost_at - 0.6 * self.ttl - now())) and not self.lost:
+                sent_at = self._renew(self._lost_at - now())
+                if not self.lost:
+                    self._lost_at = sent_at + 0.9 * self.ttl
+        except Error as error:
+            if self._renewals is not None:
+                _log.warning("The lease %s is lost: %s", self.id, error)
+        finally:
+            self._end()
+
+
+class Lock:
+    """Excludes the holders of all clients. Leaving its with statement raises LockLost if it was lost before."""
+
+    def __init__(self, cluster: Cluster, name: Key, ttl: float, wait: float) -> None:
+        self.fence = 0
+        """A number that is higher for each later holder."""
+        self._cluster = cluster
+        self._path = f"/v1/locks/{key_hex(name)}"
+        self._wait = wait
+        self._key = b""
+        # A delayed request could take the lock again after its release, unless its lease ends with it.
+        self._lease = Lease(cluster, ttl)
+        self._pid = os.getpid()
+
+    @property
+    def lost(self) -> bool:
+        """Turns true before the lease can expire, also while no server answers."""
+        return self._lease.lost
+
+    def wait_lost(self, timeout: float = math.inf) -> bool:
+        return self._lease.wait_lost(timeout)
+
+    @property
+    def is_held(self) -> statements.Condition:
+        """The condition under which `while_held` writes."""
+        if self.fence == 0:
+            raise ValueError("Cannot use a lock outside of its with statement")
+        return statements.compare("created", self._key, "=", operand=self.fence)
+
+    def __enter__(self) -> Self:
+        self._pid, deadline = os.getpid(), now() + self._wait
+        self._lease.__enter__()
+        try:
+            while not self._acquire(deadline):
+                if self._lease.lost:
+                    self._lease.revoke()
+                    self._lease = Lease(self._cluster, self._lease.ttl).__enter__()
+        except BaseException:
+            self._lease.revoke()
+            raise
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        was_lost = self.lost and self._pid == os.getpid()
+        self._lease.revoke()
+        if was_lost and kind is None:
+            raise LockLost("The lock was lost while it was in use", "LockLost", "not-done")
+
+    def _acquire(self, deadline: float) -> bool:
+        holder = json_bytes({"host": socket.gethostname(), "pid": os.getpid()})
+        query: Query = {"encoding": "hex", "lease": self._lease.id, "holder": f"%{holder.hex('%')}"}
+        left: Callable[[], float] = lambda: min(_WAIT_MAX, max(0, deadline - now()))  # noqa: E731
+        request = Request("POST", self._path, lambda: query | {"wait": f"{math.ceil(left() * 1000)}ms"})
+        request.patience, request.waits = _WAITER_SILENCE_MAX, True
+        try:
+            held = (self._cluster.call(request, left() + self._cluster.timeout)).json()
+        except LeaseLost:
+            self._lease._end()
+            return False
+        except Error as error:
+            if error.code == "LockLost" or (error.code in ("Locked", "Deadline") and now() < deadline):
+                return False
+            raise
+        self._key, self.fence = field_bytes(held, "key"), held["fence"]
+        return not self._lease.lost
+
+
+class Registration:
+    """A key that exists while its with statement runs, and comes back after an outage."""
+
+    def __init__(self, cluster: Cluster, key: Key, value: Value, ttl: float) -> None:
+        self._cluster = cluster
+        self._is_free = statements.missing(key)
+        self._key, self._value = key, bytes_of(value)
+        self._lease = Lease(cluster, ttl)
+        self._stopped = Signal()
+        self._pid = os.getpid()
+        self._keeper: Background | None = None
+
+    def __enter__(self) -> Self:
+        self._pid = os.getpid()
+        self._lease.__enter__()
+        try:
+            self._put([])
+        except BaseException:
+            self._lease.revoke()
+            raise
+        self._keeper = Background(self._keep)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        keeper, self._keeper = self._keeper, None
+        if keeper is not None and self._pid == os.getpid():
+            self._stopped.set()
+            keeper.cancel()
+            self._lease.revoke()
+
+    def _put(self, when: list[dict[str, object]]) -> None:
+        then = [statements.put(self._key, self._value, lease=self._lease).fields]
+        self._cluster.call(
+            Request("POST", "/v1/txn", body=json_bytes({"if": when, "then": then}), is_write=True)
+        )
+
+    def _keep(self) -> None:
+        try:
+            while not self._stopped.wait(self._lease.ttl / 3) and not self._cluster.is_closed:
+                with contextlib.suppress(Error):
+                    self._restore()
+        finally:
+            # The with statement may have ended during the grant of a new lease.
+            if self._keeper is None:
+                self._lease.revoke()
+
+    def _restore(self) -> None:
+        """Writes the key again if it is gone. While another process has taken it over, it stays that one's."""
+        if self._lease.lost:
+            self._lease.revoke()
+            self._lease = Lease(self._cluster, self._lease.ttl).__enter__()
+        try:
+            self._cluster.call(Request("GET", f"/v1/kv/{key_hex(self._key)}", {"encoding": "hex"}))
+        except Error as error:
+            if error.code != "ErrNoKey":
+                raise
+            self._put([self._is_free.fields])

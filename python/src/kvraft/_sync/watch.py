@@ -1,0 +1,123 @@
+# Derived from ../_async/watch.py by derive.py. Do not edit.
+import json
+from collections import deque
+from typing import Self
+
+from .._errors import Error, error_of
+from .._http import NoAnswer
+from .._records import Event, event_of
+from .._values import Query
+from .cluster import Cluster, Request
+from .runtime import Connection, sleep
+
+_SILENCE_MAX = 18
+"""A member sends its progress every 15 s."""
+_PAUSE = 0.1
+
+
+class Watch:
+    """The changes of some keys, in their order. It resumes at any member without a gap or a repeat, or raises."""
+
+    def __init__(self, cluster: Cluster, query: Query, after: int | None) -> None:
+        self._cluster = cluster
+        self._query = query
+        self._position = None if after is None else str(after)
+        """The id of the last event that has arrived."""
+        self._events: deque[Event | Error] = deque()
+        self._unparsed = bytearray()
+        self._connection: Connection | None = None
+        self._is_open = False
+        self._is_reading = False
+        self._was_entered = False
+
+    def __enter__(self) -> Self:
+        if self._was_entered:
+            raise ValueError("Cannot enter a watch twice; call watch() again")
+        self._is_open = self._was_entered = True
+        try:
+            # The first event has the position, from which no later change may be missed.
+            while self._connection is None or self._position is None:
+                self._advance()
+                if self._events and isinstance(self._events[0], Error):
+                    raise self._events[0]
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Ends the iteration, also one that waits in another thread or task."""
+        self._is_open = False
+        connection = self._connection
+        if connection is not None and self._is_reading:
+            connection.interrupt()
+        else:
+            self._disconnect()
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> Event:
+        if not self._was_entered:
+            raise ValueError("Cannot read a watch outside of its with statement")
+        while self._is_open and not self._events:
+            try:
+                self._advance()
+            except Error as error:
+                if error.code != "Deadline":
+                    raise
+        if not self._is_open:
+            raise StopIteration
+        if isinstance(self._events[0], Error):
+            raise self._events[0]
+        event = self._events.popleft()
+        assert isinstance(event, Event)
+        return event
+
+    def _advance(self) -> None:
+        self._is_reading = True
+        try:
+            if self._connection is None:
+                headers = {} if self._position is None else {"Last-Event-ID": self._position}
+                request = Request("GET", "/v1/watch", self._query, headers=headers, streams=True)
+                _, self._connection = self._cluster.open(request)
+            elif not (self._is_open and self._parse(self._connection.read(_SILENCE_MAX))):
+                raise NoAnswer
+        except NoAnswer:
+            self._disconnect()
+            if self._is_open:
+                sleep(_PAUSE)
+        except BaseException:
+            self._disconnect()
+            raise
+        finally:
+            self._is_reading = False
+            if not self._is_open:
+                self._disconnect()
+
+    def _parse(self, received: bytes) -> bool:
+        """Returns whether the stream goes on."""
+        searched = max(0, len(self._unparsed) - 1)
+        self._unparsed += received
+        end = self._unparsed.rfind(b"\n\n", searched)
+        for block in self._unparsed.take_bytes(end + 2).split(b"\n\n")[:-1] if end >= 0 else ():
+            fields = {name: text for name, _, text in (line.partition(b": ") for line in block.split(b"\n"))}
+            if fields.get(b"event") == b"failure":
+                error = error_of(json.loads(fields[b"data"])["error"])
+                # After the end of a token or a member, the next request finds out whether the watch can go on.
+                if error.outcome != "not-done" and error.code != "ErrUnauthenticated":
+                    self._events.append(error)
+                return False
+            if b"event" not in fields:
+                self._events.append(event_of(json.loads(fields[b"data"])))
+            self._position = fields[b"id"].decode()
+        return len(received) > 0
+
+    def _disconnect(self) -> None:
+        connection, self._connection = self._connection, None
+        self._unparsed.clear()
+        if connection is not None:
+            connection.close()

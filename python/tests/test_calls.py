@@ -1,0 +1,177 @@
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+from itertools import islice
+from subprocess import CalledProcessError
+
+import pytest
+from conftest import Servers, free_port, until
+
+import kvraft
+
+
+def test_values_come_back_as_they_were_put(db):
+    revision = db.put(b"shop/\xff/../a?b", b"\x00\xff", ttl=timedelta(hours=1))
+    record = db.get_record(b"shop/\xff/../a?b")
+    assert (record.value, record.modified, record.count) == (b"\x00\xff", revision, 1)
+    assert record.expires > datetime.now(UTC)
+    assert list(db.scan(prefix="shop/")) == [record]
+    db.put_json(("shop", 7), {"name": "Zoë", "id": 2**70})
+    assert db.get_json("shop/~a7") == {"name": "Zoë", "id": 2**70}
+    for value in ("", "x" * 3_000_000):
+        db.put("shop/text", value)
+        assert db.get_text("shop/text") == value
+    assert [db.delete("shop/text"), db.delete("shop/text"), db.get("shop/text")] == [True, False, None]
+
+
+def test_a_false_condition_or_a_bound_changes_nothing(db):
+    revision = db.put("shop/a", "1", if_missing=True)
+    for condition in ({"if_missing": True}, {"if_revision": revision - 1}, {"if_revision": 0}):
+        with pytest.raises(kvraft.Conflict):
+            db.put("shop/a", "2", **condition)
+    with pytest.raises(kvraft.Conflict):
+        db.delete("shop/a", if_revision=revision - 1)
+    with pytest.raises(kvraft.OutOfBounds, match="shop/a"):
+        db.increment("shop/a", -2, min=0)
+    assert db.put("shop/a", "5", if_revision=revision) == revision + 1
+    assert db.increment("shop/a", 2**62) == 2**62 + 5
+
+
+def test_a_refusal_has_its_code_and_fails_no_later_write(db, connect, server):
+    with pytest.raises(kvraft.Error) as raised:
+        db.put("other", "1")
+    assert (raised.value.code, raised.value.outcome) == ("ErrPermission", "refused")
+    assert db.increment("shop/n") == 1
+    with pytest.raises(kvraft.Error, match="password is wrong"):
+        connect(server.url.replace("shop:", "shop:x")).get("shop/n")
+
+
+def test_a_transaction_returns_the_results_of_its_branch(db):
+    def claim():
+        then = [kvraft.put("shop/o", "me"), kvraft.increment("shop/n", 3), kvraft.delete("shop/x")]
+        when = [kvraft.missing("shop/o"), kvraft.number("shop/n", "<", 1)]
+        return db.txn(when=when, then=then, otherwise=[kvraft.get("shop/o"), kvraft.get("shop/x")])
+
+    first, second = claim(), claim()
+    assert (first.succeeded, first.results) == (True, [None, 3, 0])
+    assert (second.succeeded, second.results) == (False, [db.get_record("shop/o"), None])
+    assert db.txn(when=[kvraft.value("shop/o", "=", "me"), kvraft.exists("shop/n")])
+
+
+def test_a_scan_shows_one_revision_and_a_large_prefix_is_deleted(db):
+    for first in range(0, 12_000, 4000):
+        db.put_many({("shop", at): "v" for at in range(first, first + 4000)})
+    keys = [kvraft.encode_key(("shop", at)) for at in range(12_000)]
+
+    def scanned(**bounds):
+        return [record.key for record in db.scan(prefix=("shop",), **bounds)]
+
+    assert scanned(after=("shop", 9), limit=2) == keys[10:12]
+    assert scanned(after=("shop", 3), start=("shop", 1), end=("shop", 9), reverse=True) == [keys[2], keys[1]]
+    scan = db.scan(prefix="shop/")
+    assert next(scan).key == keys[0]
+    assert db.delete_prefix("shop/") == 12_000
+    assert [record.key for record in scan] == keys[1:]
+    assert scanned() == []
+
+
+def test_concurrent_modifications_lose_nothing_and_keep_the_lifetime(db):
+    assert db.modify_json("shop/new", lambda items: [*items, 1], default=[]) == [1]
+    db.put_json("shop/n", 0, ttl=3600)
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda _: db.modify_json("shop/n", lambda count: count + 1), range(40)))
+    record = db.get_record("shop/n")
+    assert (record.json(), record.expires is None) == (40, False)
+    with pytest.raises(TypeError, match="returned None"):
+        db.modify_json("shop/new", lambda items: items.append(2))
+
+
+def test_a_watch_yields_each_change_until_it_is_closed(db):
+    before = db.put("shop/a", "0")
+    with db.watch(prefix="shop/") as events, ThreadPoolExecutor() as pool:
+        db.put_many({"shop/a": "1", "shop/b": "x" * 1_000_000})
+        db.delete("shop/a")
+        seen = [(event.type, event.key, event.revision - before) for event in islice(events, 3)]
+        assert seen == [("put", b"shop/a", 1), ("put", b"shop/b", 1), ("delete", b"shop/a", 2)]
+        rest = pool.submit(list, events)
+        until(lambda: events._is_reading)
+        events.close()
+        assert rest.result() == []
+    with db.watch("shop/a", after=before - 1) as events:
+        assert [event.record.text for event in islice(events, 2)] == ["0", "1"]
+
+
+def test_a_watch_that_cannot_go_on_raises(db, server):
+    revision = db.put("shop/a", "1")
+    db.put("shop/a", "2")
+    server.administer("compact", str(db.put("shop/a", "3")))
+    with pytest.raises(kvraft.Compacted), db.watch("shop/a", after=revision - 1) as events:
+        next(events)
+    with pytest.raises(kvraft.Error, match="Permission"), db.watch(prefix="other/"):
+        pass
+
+
+def test_the_end_of_all_tokens_goes_unnoticed(db, server):
+    with db.watch("shop/n") as events:
+        server.administer("auth", "revoke-tokens")
+        assert db.increment("shop/n") == 1
+        assert next(events).record.text == "1"
+
+
+def test_a_lease_outlasts_its_ttl_and_its_keys_end_with_it(db):
+    with db.lease(ttl=3) as lease:
+        db.put("shop/a", "1", lease=lease)
+        assert not lease.wait_lost(4)
+        assert db.get_record("shop/a").lease == lease.id
+    assert (db.get("shop/a"), lease.lost) == (None, True)
+
+
+def test_a_lock_excludes_other_clients_and_fences_its_writes(db, server):
+    def take():
+        with db.lock("shop/l") as lock:
+            return lock.fence
+
+    with ThreadPoolExecutor() as pool:
+        with db.lock("shop/l") as lock:
+            assert db.increment("shop/n", while_held=lock) == 1
+            with pytest.raises(CalledProcessError) as busy:
+                server.administer("lock", "shop/l", "--wait=100ms", "--", "true")
+            assert busy.value.returncode == 1
+            with pytest.raises(kvraft.LockTimeout), db.lock("shop/l", wait=0.1):
+                pass
+            waiter = pool.submit(take)
+            until(lambda: len(list(db.scan(prefix="shop/l/"))) == 2)
+        assert waiter.result() > lock.fence
+    with pytest.raises(kvraft.LockLost):
+        db.put("shop/n", "late", while_held=lock)
+    assert [record.key for record in db.scan(prefix="shop/")] == [b"shop/n"]
+
+
+def test_a_revoked_lock_reports_its_loss(db, server):
+    with pytest.raises(kvraft.LockLost), db.lock("shop/l", ttl=3) as lock:
+        server.administer("lease", "revoke", next(db.scan(prefix="shop/l/")).lease)
+        assert lock.wait_lost(60)
+
+
+def test_a_registration_comes_back_after_its_lease_has_ended(db, server):
+    with db.register("shop/w", "up", ttl=3):
+        server.administer("lease", "revoke", db.get_record("shop/w").lease)
+        assert until(lambda: db.get("shop/w")) == b"up"
+    assert db.get("shop/w") is None
+
+
+def test_an_open_server_names_the_remedy_and_serves_on_its_http_port(connect, tmp_path):
+    http = f"127.0.0.1:{free_port()}"
+    with Servers(tmp_path, 1, secure=False, http=http, protocols=["native"]) as servers:
+        assert connect(f"http://{http}").increment("n") == 1
+        with pytest.raises(kvraft.Error, match="does not speak HTTP") as raised:
+            connect(f"kvraft://{servers.addresses[0]}", timeout=3).get("n")
+        assert raised.value.outcome == "not-done"
+
+
+def test_proxy_variables_are_ignored_and_a_foreign_certificate_is_refused(connect, server, monkeypatch):
+    for name in ("https_proxy", "HTTPS_PROXY", "all_proxy"):
+        monkeypatch.setenv(name, "http://127.0.0.1:1")
+    monkeypatch.setenv("no_proxy", "")
+    assert connect(server.url).get("shop/none") is None
+    with pytest.raises(kvraft.Error, match="certificate is refused"):
+        connect(server.url.partition("?")[0]).get("shop/none")

@@ -1,0 +1,119 @@
+import re
+import signal
+import socket
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
+
+import pytest
+from conftest import Servers, free_port, until
+
+import kvraft
+
+
+def test_no_call_fails_and_no_change_is_missed_when_members_die_or_hang(connect, cluster):
+    db = connect(re.sub(r"@[^?]*", f"@{cluster.addresses[0]}", cluster.url))
+    sums, stop = [], threading.Event()
+
+    def count():
+        while not stop.wait(0.005):
+            sums.append(db.increment("shop/n"))
+
+    def await_more():
+        before = len(sums)
+        until(lambda: len(sums) > before + 20 or any(each.done() for each in counting))
+
+    with db.watch("shop/n") as events, ThreadPoolExecutor() as pool:
+        counting = [pool.submit(count) for _ in range(4)]
+        try:
+            for fault in (signal.SIGKILL, signal.SIGSTOP, signal.SIGKILL):
+                await_more()
+                at = cluster.index_of(db)
+                cluster.processes[at].send_signal(fault)
+                await_more()
+                cluster.kill(at)
+                cluster.start(at)
+                cluster.administer("health", "--wait=60s")
+        finally:
+            stop.set()
+        for each in counting:
+            each.result()
+        expected = list(range(1, len(sums) + 1))
+        assert sorted(sums) == expected
+        assert [event.record.json() for event in islice(events, len(sums))] == expected
+
+
+def test_a_lock_is_lost_before_its_lease_can_expire_while_no_server_answers(connect, cluster):
+    db = connect(cluster.url)
+    with pytest.raises(kvraft.LockLost), db.lock("shop/l", ttl=3) as lock:
+        for process in cluster.processes:
+            process.send_signal(signal.SIGSTOP)
+        time.sleep(2.71)
+        assert lock.lost
+        for process in cluster.processes:
+            process.send_signal(signal.SIGCONT)
+        db.get("shop/l")
+        assert lock.lost
+
+
+def test_a_client_never_moves_to_another_cluster(connect, tmp_path):
+    port = free_port()
+    db = connect(f"http://127.0.0.1:{port}")
+    for name in ("first", "second"):
+        (tmp_path / name).mkdir()
+    with Servers(tmp_path / "first", 1, secure=False, http=port):
+        db.put("a", "1")
+    with Servers(tmp_path / "second", 1, secure=False, http=port):
+        with pytest.raises(kvraft.Error, match="This is cluster") as raised:
+            db.put("a", "2")
+        assert raised.value.outcome == "not-done"
+        assert connect(f"http://127.0.0.1:{port}").get("a") is None
+
+
+class LossyProxy:
+    """Passes each request on, and closes the connection in place of the next `losses` answers to writes."""
+
+    def __init__(self, port):
+        self.port, self.losses = port, 0
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            try:
+                client, _ = self.listener.accept()
+            except OSError:
+                return
+            threading.Thread(target=self.serve, args=[client], daemon=True).start()
+
+    def serve(self, client):
+        with (
+            client,
+            socket.create_connection(("127.0.0.1", self.port)) as server,
+            client.makefile("rb") as requests,
+        ):
+            while head := b"".join(iter(lambda: requests.readline().rstrip(b"\r\n") + b"\r\n", b"\r\n")):
+                length = re.search(rb"Content-Length: (\d+)", head)
+                server.sendall(head + b"\r\n" + requests.read(int(length[1]) if length else 0))
+                answer = server.recv(65536)
+                if b"Kvraft-Session" in head and self.losses > 0:
+                    self.losses -= 1
+                    return
+                client.sendall(answer)
+
+
+def test_a_write_whose_answers_are_lost_is_applied_once_or_reported_as_unknown(connect, tmp_path):
+    proxy = LossyProxy(free_port())
+    with proxy.listener, Servers(tmp_path, 1, secure=False, http=proxy.port):
+        direct = connect(f"http://127.0.0.1:{proxy.port}")
+        direct.put("n", "0")
+        db = connect(f"http://127.0.0.1:{proxy.listener.getsockname()[1]}")
+        proxy.losses = 3
+        assert [db.increment("n"), db.increment("n"), proxy.losses] == [1, 2, 0]
+        proxy.losses, db._cluster.timeout = 1_000_000, 2
+        with pytest.raises(kvraft.Error) as raised:
+            db.increment("n")
+        assert raised.value.outcome == "unknown"
+        proxy.losses, db._cluster.timeout = 0, 60
+        assert db.increment("n") == 4

@@ -1,0 +1,85 @@
+"""Runs the programs of docs/python.md outside of the checkout, on the packages that `make python-package` builds."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+from conftest import BINARY, ROOT
+
+import kvraft
+
+VERSION = json.loads((ROOT / "package.json").read_text())["version"]
+KEYS, WORKER, APPLICATION, FIXTURE = re.findall(
+    r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.S
+)
+
+
+def install(directory, requirement):
+    flags = ["--quiet", "--no-index", "--no-build-isolation", "--no-cache-dir", f"--target={directory}"]
+    subprocess.run([sys.executable, "-m", "pip", "install", *flags, requirement], check=True)
+    assert (directory / "kvraft/py.typed").exists()
+    return directory
+
+
+@pytest.fixture(scope="module")
+def installed(tmp_path_factory):
+    return install(tmp_path_factory.mktemp("wheel"), ROOT / f"dist/python/kvraft-{VERSION}-py3-none-any.whl")
+
+
+@pytest.fixture
+def run(server, tmp_path):
+    with kvraft.connect(server.url, timeout=60) as db:
+        db.delete_prefix("shop/")
+
+    def run(package, program, *command):
+        (tmp_path / "test_it.py").write_text(program)
+        path = f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"
+        env = {"PATH": path, "KVRAFT_URL": server.url, "PYTHONPATH": str(package)}
+        return subprocess.check_output(
+            [sys.executable, *command, "test_it.py"], cwd=tmp_path, env=env, text=True
+        )
+
+    return run
+
+
+def printed_by(program):
+    return "".join(re.findall(r"print\(.*  # (.*\n)", program))
+
+
+@pytest.mark.parametrize("program", [KEYS, WORKER], ids=["keys", "worker"])
+def test_a_program_prints_what_its_comments_say(run, installed, program):
+    assert run(installed, program, "-S") == printed_by(program)
+
+
+def test_the_application_counts_visits(run, installed):
+    visits = """
+from fastapi.testclient import TestClient
+with TestClient(app) as client:
+    print([client.post("/visits/home").json() for _ in range(2)])
+"""
+    assert run(installed, APPLICATION + visits) == "[1, 2]\n"
+
+
+def test_the_fixture_starts_a_server(run, installed):
+    assert "1 passed" in run(installed, FIXTURE, "-m", "pytest")
+
+
+def test_the_package_installs_from_a_git_url(run, tmp_path):
+    repository = tmp_path / "repository"
+    git = [
+        "git",
+        f"--git-dir={repository}",
+        f"--work-tree={ROOT}",
+        "-c",
+        "user.name=a",
+        "-c",
+        "user.email=a@example.com",
+    ]
+    subprocess.run(["git", "init", "--quiet", "--bare", repository], check=True)
+    for words in (["add", "python"], ["commit", "--quiet", "--message=client"]):
+        subprocess.run([*git, *words], cwd=ROOT, check=True)
+    package = install(tmp_path / "package", f"kvraft @ git+file://{repository}#subdirectory=python")
+    assert run(package, KEYS, "-S") == printed_by(KEYS)
