@@ -15,7 +15,7 @@ import { checkSource, readServerSettings } from "./server/server-file.ts";
 
 export const configShowCommand = defineCommand({
   name: "config show",
-  foreignNames: ["config get", "config list", "settings", "env"],
+  foreignNames: ["config get", "config list", "settings"],
   summary: "Show each setting, and where its value comes from",
   usage: "[server.yml]",
   argumentsMin: 0,

@@ -109,7 +109,10 @@ async function runCi(tools, tests) {
   const cwd = temporaryDirectory();
   for (const path of [".ci", "test/timed"]) cpSync(path, join(cwd, path), { recursive: true });
   await Bun.write(`${cwd}/a.test.ts`, tests);
-  await Bun.write(`${cwd}/Makefile`, `.PHONY: test\ntest test-landing: ; ${process.execPath} test`);
+  await Bun.write(
+    `${cwd}/Makefile`,
+    `.PHONY: test\ntest test-landing: ; ${process.execPath} test\ntest-python: ; @echo 3 passed in 0.10s; :`,
+  );
   const PATH = join(cwd, "bin");
   mkdirSync(PATH);
   for (const name of "bash make dirname mktemp rm tee sed awk grep sort".split(" "))
@@ -124,12 +127,12 @@ const passing = 'test("a", () => {}); test.skip("left out", () => {});';
 
 test(".ci/run names and counts the skipped tests, and goes on after a failure", async () => {
   expect(await runCi(tools, passing)).toMatchObject({
-    last: "2 passed, 0 failed, 2 skipped",
+    last: "5 passed, 0 failed, 2 skipped",
     stdout: expect.stringMatching(/\(skip\) left out\nPhase make test: .*\nPhase make test-landing: /),
     status: 0,
   });
   expect(await runCi(tools, `${passing} test("b", () => expect(1).toBe(2));`)).toMatchObject({
-    last: "2 passed, 2 failed, 2 skipped",
+    last: "5 passed, 2 failed, 2 skipped",
     status: 2,
   });
 });

@@ -35,7 +35,7 @@ const harmlessCommands: ReadonlySet<string> = new Set([
 
 export const replCommand = defineCommand({
   name: "repl",
-  foreignNames: ["shell", "prompt", "cli", "console", "connect"],
+  foreignNames: ["shell", "prompt", "cli", "connect"],
   summary: "Open a REPL for the commands on keys and on the cluster",
   usage: "[CONFIG]",
   argumentsMin: 0,

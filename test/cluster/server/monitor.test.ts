@@ -74,10 +74,11 @@ test("the metrics count each request once, by its kind, and name no key", async 
 
 test("a request that a follower redirects to the leader counts only at the leader", async () => {
   const { world, followers } = await cluster();
-  const refusals = followers[0]!.server!.monitor.summary()!.refusals + 1;
+  const summary = () => summaryOf(followers[0]!.server!.services.member!.meter)!;
+  const refusals = summary().refusals + 1;
   const reply = new RawClient(world, followers[0]!).put("k", "v");
   await world.until(() => reply.status === "ErrWrongLeader", "the redirect");
-  expect(followers[0]!.server!.monitor.summary()).toMatchObject({ writes: 0, refusals });
+  expect(summary()).toMatchObject({ writes: 0, refusals });
   expect(metric(followers[0]!, "proposals_failed_total")).toBe(0);
 });
 
