@@ -2331,7 +2331,7 @@ declare class ActiveTransaction {
      * Moves a key with its stored text, its TTL and its lease, as `rename` of the client does. It reads both keys, so await
      * the result. That is false if `from` is missing, or if `to` exists and `overwrite` is not true.
      */
-    rename(from: GivenBytes, to: GivenBytes, options?: TransactionRenameOptions): Promise<boolean>;
+    rename(from: GivenKey, to: GivenKey, options?: TransactionRenameOptions): Promise<boolean>;
     /** Removes a key if it exists. */
     delete(key: GivenBytes, noOptions?: undefined): void;
     /** Deletes the keys that the range has at the commit, at most 10,000. It reads nothing, and so causes no conflict. */

@@ -11,6 +11,7 @@ import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { checkNext } from "../writes/read-then-write.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
 import { mergedValueOf } from "./merged-value.ts";
+import { readsAs } from "./output-json.ts";
 import { resultOf, type StandardSchema, validated } from "./schema.ts";
 import { showsAllFields, withoutStrippedFields } from "./stripped-fields.ts";
 import { lossOfWriteBack } from "./write-back.ts";
@@ -31,6 +32,7 @@ export interface PriorRead {
   readonly hasSeenOutput?: boolean | undefined;
   /** Whether the key still has `stored`, or a value that was derived from it. */
   readonly mayMerge?: boolean | undefined;
+  readonly onMerge?: (() => void) | undefined;
   readonly replace?: boolean | undefined;
   /** Whether the transaction has read an unknown field with this name and value. */
   readonly hasReadField?: ((field: string) => boolean) | undefined;
@@ -84,7 +86,14 @@ export class CollectionCodec<Value, Input> {
         const merged = read?.mayMerge ? mergedValueOf(schema, kept!, text) : { loss };
         if ("loss" in merged) throw this.#refusal(key, merged.loss);
         text = merged.text;
+        read?.onMerge?.();
       }
+      // Whatever was kept of the stored value, the next read must return what the program has given.
+      if (kept !== undefined && text !== json && !readsAs(schema, text, json))
+        throw this.#refusal(
+          key,
+          "either drop stored fields that the schema hides, or read differently because of them",
+        );
     }
     return read ? withStoredDigits(this.#wholePrefix + key, text, read.stored, read.roundedNumbers) : text;
   }

@@ -2,8 +2,10 @@
  * Applies what a program has changed in a schema's output to the stored value, where writing the output back would lose
  * data. An item of an array has no identity, so nothing is merged inside an array that has changed.
  */
-import { isContainer, isObject, type Json, partOf } from "../json-values.ts";
-import { canonicalTextOf, isSameJson, outputFor } from "./output-json.ts";
+import { shown } from "../arguments/given-options.ts";
+import { isObject, type Json, jsonOf, partOf } from "../json-values.ts";
+import { hasMovedObject } from "./moved-objects.ts";
+import { isSameJson, outputFor } from "./output-json.ts";
 import type { StandardSchema } from "./schema.ts";
 import { pathOf, placesReadBy, strippedFieldsOf } from "./stripped-fields.ts";
 import { dropOf, secondTransform, transformsAgain, unaskedChange } from "./write-back.ts";
@@ -20,12 +22,13 @@ export function mergedValueOf(
   const output = outputFor(schema, stored);
   if (output === undefined || transformsAgain(schema, stored, output)) return { loss: secondTransform };
   const merge = new Merge(schema, stored, given);
-  const text = JSON.stringify(merge.of(JSON.parse(stored), output, JSON.parse(given), "", undefined));
+  const [old, next]: [Json, Json] = [JSON.parse(stored), JSON.parse(given)];
+  const written = merge.of(old, output, next, "", undefined);
   const { loss } = merge;
   if (loss !== undefined) return { loss };
-  const [wanted, found] = [outputFor(schema, given), outputFor(schema, text)];
-  if (isSameJson(wanted, found) || isSameJson(wanted, found, outputFor(schema, given))) return { text };
-  return { loss: "either drop stored fields that the schema hides, or read differently because of them" };
+  if (hasMovedObject({ stored: old, output, given: next, written }))
+    return { loss: "lose or misplace stored data that the schema hides, if an object has moved" };
+  return { text: jsonOf(written) };
 }
 
 class Merge {
@@ -35,10 +38,10 @@ class Merge {
   #read: ReadonlySet<string> | undefined;
   #stripped: ReturnType<typeof strippedFieldsOf> | undefined;
   #loss: string | undefined;
-  /** What a move would lose, by the output of each object that is no longer at its path. */
-  readonly #departed = new Map<string, string>();
-  /** The parts of the given value that are new at their paths. */
-  readonly #arrived: Json[] = [];
+  /** The names of the stored fields that the output lacks, by their places. */
+  readonly #hidden = new Map<string, string>();
+  /** Whether the merge stores a field that only the output had. */
+  #addsOutputField = false;
 
   constructor(schema: StandardSchema, stored: string, given: string) {
     this.#given = given;
@@ -47,33 +50,25 @@ class Merge {
   }
 
   get loss(): string | undefined {
-    if (this.#loss !== undefined || this.#departed.size === 0) return this.#loss;
-    for (const part of this.#arrived) {
-      const loss = this.#departed.get(canonicalTextOf(part));
-      if (loss !== undefined) return `${loss}, in an object that has moved`;
-    }
+    if (this.#loss !== undefined || !this.#addsOutputField || this.#hidden.size === 0) return this.#loss;
+    // The schema may have renamed a field, and other readers would still see the value under the stored name.
+    const read = placesReadBy(this.#schema, this.#stored);
+    for (const [place, name] of this.#hidden)
+      if (read?.has(place))
+        return `keep the stored field ${shown(name)} beside one that may be derived from it`;
     return undefined;
   }
 
   of(stored: Json, output: Json | undefined, given: Json, place: string, name: string | undefined): Json {
-    const isUnchanged = isSameJson(output, given);
-    if (isObject(stored) && isObject(given)) {
-      // The whole value cannot have moved.
-      if (!isUnchanged && place !== "") {
-        this.#depart(stored, output, false);
-        this.#arrived.push(given);
-      }
-      return this.#ofObject(stored, output, given, place);
-    }
-    if (isUnchanged) return stored;
+    if (isObject(stored) && isObject(given)) return this.#ofObject(stored, output, given, place);
+    if (isSameJson(output, given)) return stored;
     if (Array.isArray(stored) && Array.isArray(given)) {
       this.#stripped ??= strippedFieldsOf(this.#schema, this.#stored);
       const field = this.#stripped.find((each) => each.place.startsWith(place));
       const loss = field ? dropOf(field.name) : unaskedChange(stored, output, given, name);
       if (loss !== undefined) this.#loss ??= `${loss}, in an array that has changed`;
     }
-    this.#depart(stored, output, true);
-    return this.#arrive(given);
+    return given;
   }
 
   #ofObject(
@@ -84,15 +79,19 @@ class Merge {
   ): Json {
     const fields: [string, Json][] = [];
     for (const [name, old] of Object.entries(stored)) {
-      const [shown, part] = [partOf(output, name), partOf(given, name)];
-      if (part !== undefined) fields.push([name, this.of(old, shown, part, pathOf(place, name), name)]);
-      else if (shown === undefined) fields.push([name, old]);
-      else this.#depart(old, shown, true);
+      const [visible, part] = [partOf(output, name), partOf(given, name)];
+      if (part !== undefined) fields.push([name, this.of(old, visible, part, pathOf(place, name), name)]);
+      else if (visible === undefined) {
+        fields.push([name, old]);
+        this.#hidden.set(pathOf(place, name), name);
+      }
     }
     for (const [name, part] of Object.entries(given)) {
+      const visible = partOf(output, name);
       if (Object.hasOwn(stored, name)) continue;
-      if (!isSameJson(partOf(output, name), part)) fields.push([name, this.#arrive(part)]);
-      else if (this.#isDefault(pathOf(place, name))) fields.push([name, part]);
+      if (isSameJson(visible, part) && !this.#isDefault(pathOf(place, name))) continue;
+      fields.push([name, part]);
+      this.#addsOutputField ||= visible !== undefined;
     }
     return Object.fromEntries(fields);
   }
@@ -101,20 +100,5 @@ class Merge {
   #isDefault(place: string): boolean {
     this.#read ??= placesReadBy(this.#schema, this.#given);
     return this.#read?.has(place) !== false;
-  }
-
-  #depart(stored: Json, output: Json | undefined, isWhole: boolean): void {
-    if (!isContainer(stored) || !isContainer(output)) return;
-    const loss = unaskedChange(stored, output, output);
-    if (loss === undefined) return;
-    if (isObject(output)) this.#departed.set(canonicalTextOf(output), loss);
-    if (isWhole)
-      for (const [name, part] of Object.entries(stored)) this.#depart(part, partOf(output, name), true);
-  }
-
-  #arrive(given: Json): Json {
-    if (isObject(given)) this.#arrived.push(given);
-    if (isContainer(given)) for (const part of Object.values(given)) this.#arrive(part);
-    return given;
   }
 }

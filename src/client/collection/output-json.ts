@@ -21,6 +21,12 @@ export function outputFor(schema: StandardSchema, json: string): Json | undefine
   return result.issues ? undefined : outputJsonOf(result.value);
 }
 
+/** Whether the schema reads `text` as it reads `given`, apart from values that it generates. */
+export function readsAs(schema: StandardSchema, text: string, given: string): boolean {
+  const [wanted, found] = [outputFor(schema, given), outputFor(schema, text)];
+  return isSameJson(wanted, found) || isSameJson(wanted, found, outputFor(schema, given));
+}
+
 /** Returns a text that is the same for equal values, in any order of their fields. */
 export function canonicalTextOf(value: Json): string {
   return JSON.stringify(value, (_, part: Json) =>

@@ -1,13 +1,13 @@
 /**
  * Finds the fields that a schema strips. A Standard Schema cannot be inspected, and a field that its output lacks may have
  * been renamed by a transform, or may count only beside other values. So a field counts as stripped only if the schema does
- * not read it, and gives the same output without it, and with a symbol in it.
+ * not read it, and gives the same output without it, and with a symbol in it. A preprocess that copies an object reads all
+ * its fields, and nothing tells which of them it uses, so they stay.
  */
 
 import { printableQuote } from "../../rpc/printable.ts";
 import { shown } from "../arguments/given-options.ts";
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import { declaredNamesOf } from "./declared-names.ts";
 import { canonicalTextOf, isSameJson, outputJsonOf } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
 
@@ -23,8 +23,6 @@ interface Field {
   readonly parent: Field | undefined;
   /** Whether the output lacks the field. */
   readonly isHidden: boolean;
-  /** Whether the schema reads the field only to copy it. */
-  isCopied?: boolean;
 }
 
 /** Bounds the work for a value with many doubtful fields. The fields that are then untested stay. */
@@ -79,15 +77,20 @@ export function withoutStrippedFields(
   const moved = new Set(hidden.map(contentOf));
   const leafOf = ({ path, value }: Field): string => path + (isContainer(value) ? "" : `=${value}`);
   const leaves = new Set(old.filter(({ isHidden }) => !isHidden).map(leafOf));
+  const read = hidden.length === 0 ? undefined : placesReadBy(schema, stored!);
+  // The schema knows a field that it reads in the stored value, such as the former name of another field.
+  const known = new Set(hidden.map(({ place }) => place).filter((place) => read?.has(place)));
   const stripped = strippedFields(
     schema,
     json,
     (field) =>
-      !moved.has(contentOf(field)) && !leaves.has(leafOf(field)) && hasRead?.(contentOf(field)) !== true,
+      !known.has(field.place) &&
+      !moved.has(contentOf(field)) &&
+      !leaves.has(leafOf(field)) &&
+      hasRead?.(contentOf(field)) !== true,
   );
   if (stripped.length === 0) return json;
-  const isValid = hidden.length > 0 && !resultOf(schema, JSON.parse(stored!)).issues;
-  const hiddenAt = new Map(isValid ? hidden.map((field) => [field.path, field]) : []);
+  const hiddenAt = new Map(read === undefined ? [] : hidden.map((field) => [field.path, field]));
   const replacements = new Map<string, unknown>();
   for (const { name, path, place } of stripped) {
     const kept = hiddenAt.get(path);
@@ -148,12 +151,8 @@ function undeclaredFields(schema: StandardSchema, json: string): Field[] {
   const hasShape = new Map<string, boolean>();
   let testsLeft = testsFor(json);
   const unchecked = uncheckedNamesOf(schema);
-  const isCopied = copiedFieldsTest(schema, fields, read);
-  return fields.filter((field) => {
-    const { name, path, place, holder, parent } = field;
-    if (!hiddenPaths.has(path) || unchecked.has(name)) return false;
-    field.isCopied = read.has(place) && isCopied(field);
-    if (read.has(place)) return field.isCopied;
+  return fields.filter(({ name, path, place, holder, parent }) => {
+    if (!hiddenPaths.has(path) || read.has(place) || unchecked.has(name)) return false;
     if (parent === undefined) return true;
     if (!read.has(parent.place)) return false;
     if (!parent.isHidden) return true;
@@ -165,25 +164,6 @@ function undeclaredFields(schema: StandardSchema, json: string): Field[] {
     }
     return hasShape.get(parent.path) === true;
   });
-}
-
-/**
- * A preprocess that copies an object reads all its fields. No experiment tells those from a declared field that accepts any
- * value, so this needs the names that the schema declares.
- */
-function copiedFieldsTest(
-  schema: StandardSchema,
-  fields: readonly Field[],
-  read: ReadonlySet<string>,
-): (field: Field) => boolean {
-  const declared = declaredNamesOf(schema);
-  if (declared === undefined) return () => false;
-  const holdersOf = (test: (field: Field) => boolean) =>
-    new Set(fields.filter(test).map(({ holder }) => holder));
-  const shaped = holdersOf(({ name }) => declared.has(name));
-  const partlyRead = holdersOf(({ place }) => !read.has(place));
-  return ({ name, holder, parent }) =>
-    !declared.has(name) && shaped.has(holder) && !partlyRead.has(holder) && !parent?.isHidden;
 }
 
 /** ArkType never reads an optional field of the type `unknown`, so only its description of the schema has that field. */
@@ -250,8 +230,7 @@ function strippedFields(schema: StandardSchema, json: string, mayGo: (field: Fie
     const tried = [...stripped, ...group];
     const half = group.length >> 1;
     const without = new Map(tried.map(({ place }) => [place, undefined]));
-    // A deep copy fails at a symbol.
-    const probed = new Map(tried.map(({ place, isCopied }) => [place, isCopied ? undefined : probe]));
+    const probed = new Map(tried.map(({ place }) => [place, probe]));
     if (isSame(changed(value, without)) && isSame(changed(value, probed))) stripped = tried;
     else if (half > 0) groups.push(group.slice(half), group.slice(0, half));
   }

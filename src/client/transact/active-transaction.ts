@@ -147,8 +147,8 @@ export class ActiveTransaction {
    * Moves a key with its stored text, its TTL and its lease, as `rename` of the client does. It reads both keys, so await
    * the result. That is false if `from` is missing, or if `to` exists and `overwrite` is not true.
    */
-  async rename(from: GivenBytes, to: GivenBytes, options: TransactionRenameOptions = {}): Promise<boolean> {
-    return this.#keys.rename(from, to, options);
+  async rename(from: GivenKey, to: GivenKey, options: TransactionRenameOptions = {}): Promise<boolean> {
+    return this.#keys.rename(givenKeyOf(from), givenKeyOf(to), options);
   }
 
   /** Removes a key if it exists. */

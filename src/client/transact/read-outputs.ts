@@ -3,16 +3,16 @@
  * leaves no trace of its source, so the values are compared. Equal values are common, so they count as a move only if:
  *
  * - the schema would transform them again,
- * - the attempt deletes or replaces the key that they were read from, or
- * - the whole output would be merged with the unknown fields of another key, as in a swap.
+ * - the attempt deletes or overwrites the key that they were read from, or
+ * - one of the two keys is merged, and `MovedObjects` cannot rule out a move, as in a swap.
  */
 import { type Bytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
 import { printableQuote } from "../../rpc/printable.ts";
 import { isInRange, type KeyRange } from "../../wire/key-range.ts";
 import { shown } from "../arguments/given-options.ts";
-import { canonicalTextOf, isSameJson, outputFor } from "../collection/output-json.ts";
+import { type Move, MovedObjects } from "../collection/moved-objects.ts";
+import { isSameJson, outputFor } from "../collection/output-json.ts";
 import type { StandardSchema } from "../collection/schema.ts";
-import { showsAllFields } from "../collection/stripped-fields.ts";
 import { isSameText, secondTransform, unaskedChange } from "../collection/write-back.ts";
 import { isContainer, type Json, partOf, storedJsonOf } from "../json-values.ts";
 
@@ -33,6 +33,7 @@ interface Put {
   readonly json: string;
   readonly text: string;
   readonly stored: string | undefined;
+  readonly isMerged: boolean;
 }
 
 /** A put that loses data if it turns out to be a move. */
@@ -54,9 +55,15 @@ export class ReadOutputs {
   readonly #byChangedLeaf = new Map<string, Source>();
   /** By the name and the value of each outermost field. */
   readonly #byField = new Map<string, Source[]>();
-  /** By `canonicalTextOf` the output. Only a merge pays for adding those of `#unindexed`. */
-  readonly #byOutput = new Map<string, Source[]>();
-  readonly #unindexed: Source[] = [];
+  /** The last read of each key. */
+  readonly #reads = new Map<string, Read>();
+  /** The keys that were read or put, for errors. */
+  readonly #keys = new Map<string, Bytes>();
+  readonly #moves = new MovedObjects();
+  /** The steps that add to `#moves`. Only an attempt with a merge and a second key pays for them. */
+  readonly #steps: (() => Move | undefined)[] = [];
+  #hasMerge = false;
+  readonly #renamed = new Set<string>();
   readonly #deleted = new Set<string>();
   readonly #replaced = new Set<string>();
   readonly #deletedRanges: KeyRange[] = [];
@@ -64,7 +71,19 @@ export class ReadOutputs {
   readonly #suspects = new Map<string, Suspect>();
 
   add(read: Read): void {
-    this.#unexamined.set(keyAsMapKey(read.key), read);
+    const name = keyAsMapKey(read.key);
+    this.#unexamined.set(name, read);
+    this.#reads.set(name, read);
+    this.#keys.set(name, read.key);
+    this.#steps.push(() => {
+      const source = sourceOf(read);
+      if (source !== undefined) this.#moves.addRead(name, JSON.parse(source.stored), source.output);
+      return undefined;
+    });
+  }
+
+  addRename(to: Bytes): void {
+    this.#renamed.add(keyAsMapKey(to));
   }
 
   /** Throws TypeError if `json` has an output of another key, and `schema` would not store what that key has. */
@@ -73,7 +92,24 @@ export class ReadOutputs {
     const own = keyAsMapKey(key);
     for (const [name, read] of this.#unexamined)
       if (name !== own && this.#unexamined.delete(name)) this.#examine(read);
-    if (put.text !== json) this.#checkMerge(key, schema, put);
+    if (this.#reads.size === 0) return;
+    this.#keys.set(own, key);
+    this.#hasMerge ||= put.isMerged;
+    const write = { key: own, isMerged: put.isMerged, isRenamed: this.#renamed.has(own) };
+    this.#checkMoves(() =>
+      this.#moves.addWrite(write, {
+        stored: put.stored === undefined ? undefined : JSON.parse(put.stored),
+        output: put.stored === undefined ? undefined : outputFor(schema, put.stored),
+        given: JSON.parse(json),
+        written: JSON.parse(put.text),
+      }),
+    );
+    if (!put.isMerged) this.#checkOverwrite(own);
+    this.#checkOutputs(key, schema, json);
+  }
+
+  #checkOutputs(key: Bytes, schema: StandardSchema, json: string): void {
+    const own = keyAsMapKey(key);
     if (this.#byField.size === 0) return;
     const [written, decoded] = [JSON.parse(json) as Json, outputFor(schema, json)];
     if (decoded === undefined) return;
@@ -102,54 +138,72 @@ export class ReadOutputs {
 
   /** Throws TypeError if the deletion completes a move that loses data. */
   checkDelete(key: Bytes): void {
-    if (this.#unexamined.size === 0 && this.#byField.size === 0) return;
+    if (this.#reads.size === 0) return;
     const name = keyAsMapKey(key);
     if (this.#suspects.has(name)) throw this.#suspects.get(name)!.refusal;
     this.#deleted.add(name);
+    this.#checkRemoval(name);
   }
 
   checkDeleteRange(range: KeyRange): void {
     for (const { source, refusal, isWhole } of this.#suspects.values())
       if (isWhole && isInRange(range, source)) throw refusal;
     this.#deletedRanges.push(range);
+    for (const [name, { key }] of this.#reads) if (isInRange(range, key)) this.#checkRemoval(name);
   }
 
   checkReplace(key: Bytes): void {
+    if (this.#reads.size === 0) return;
     const name = keyAsMapKey(key);
+    this.#checkOverwrite(name);
+    this.#checkRemoval(name);
+  }
+
+  #checkOverwrite(name: string): void {
     const suspect = this.#suspects.get(name);
     if (suspect?.isWhole) throw suspect.refusal;
-    this.#replaced.add(name);
+    if (this.#reads.has(name)) this.#replaced.add(name);
   }
 
-  /** Throws TypeError if a merge joins the whole output of another key with the unknown fields of `key`. */
-  #checkMerge(key: Bytes, schema: StandardSchema, { json, text, stored }: Put): void {
-    if (stored === undefined || this.#unindexed.length + this.#byOutput.size === 0) return;
-    const [given, merged]: [Json, Json] = [JSON.parse(json), JSON.parse(text)];
-    if (showsAllFields(merged, given)) return;
-    for (const source of this.#unindexed.splice(0))
-      addSource(this.#byOutput, canonicalTextOf(source.output), source);
-    const sources = this.#byOutput.get(canonicalTextOf(given)) ?? [];
-    // If the key has this output itself, or the other key has the same unknown fields, both meanings store the same.
-    if (sources.length === 0 || isSameJson(outputFor(schema, stored), given)) return;
-    if (sources.some((source) => isSameJson(JSON.parse(source.stored), merged))) return;
-    throw refusal(
-      key,
-      sources[0]!,
-      "mix that value with stored fields of this key that the schema does not know",
-    );
+  #checkRemoval(name: string): void {
+    const read = this.#reads.get(name);
+    if (read === undefined) return;
+    this.#checkMoves(() => {
+      const source = sourceOf(read);
+      const write = { key: name, isMerged: false };
+      return (
+        source && this.#moves.addWrite(write, { stored: JSON.parse(source.stored), output: source.output })
+      );
+    });
   }
 
-  #examine({ key, schema, value }: Read): void {
-    const stored = storedJsonOf(value);
-    const output = stored === undefined ? undefined : outputFor(schema, stored);
-    if (stored === undefined || output === undefined) return;
-    const input: Json = JSON.parse(stored);
-    const source = { key, stored, output };
-    this.#unindexed.push(source);
+  #checkMoves(step: () => Move | undefined): void {
+    this.#steps.push(step);
+    if (!this.#hasMerge || this.#keys.size < 2) return;
+    const move = this.#steps
+      .splice(0)
+      .map((each) => each())
+      .find(Boolean);
+    if (move === undefined) return;
+    const loss = "lose or misplace stored data that the schema hides";
+    throw refusal(this.#keys.get(move.to)!, { key: this.#keys.get(move.from)! }, loss);
+  }
+
+  #examine(read: Read): void {
+    const source = sourceOf(read);
+    if (source === undefined) return;
+    const { output } = source;
+    const input: Json = JSON.parse(source.stored);
     if (unaskedChange(input, output, output) === undefined) return;
     for (const leaf of differingLeaves(output, input)) this.#byChangedLeaf.set(leaf, source);
     for (const field of fieldsOf(output)) addSource(this.#byField, field, source);
   }
+}
+
+function sourceOf({ key, schema, value }: Read): Source | undefined {
+  const stored = storedJsonOf(value);
+  const output = stored === undefined ? undefined : outputFor(schema, stored);
+  return stored === undefined || output === undefined ? undefined : { key, stored, output };
 }
 
 function addSource(sources: Map<string, Source[]>, text: string, source: Source): void {
@@ -170,10 +224,10 @@ function* differingLeaves(value: Json, other: Json | undefined, name = ""): Gene
   else if (!isSameText(value, other)) yield JSON.stringify([name, value]);
 }
 
-function refusal(key: Bytes, source: Source, loss: string): TypeError {
+function refusal(key: Bytes, source: Pick<Source, "key">, loss: string): TypeError {
   const text =
     `Cannot put ${shown(fromUtf8(key))} with what was read from ${shown(fromUtf8(source.key))}: that would ${loss}; ` +
-    "move the stored value with tx.rename(from, to), and then change it with modify, or " +
+    "move the stored value with tx.rename(from, to) and whole keys, and then change it with modify, or " +
     "give {replace: true} if the value is meant as it is";
   return new TypeError(printableQuote(text));
 }

@@ -65,6 +65,7 @@ export class SeenKeys {
   move(from: Bytes, to: Bytes, moved: Bytes): void {
     const [source, target] = [this.#entryOf(from), this.#entryOf(to)];
     if (source.value === undefined) return;
+    this.outputs.addRename(to);
     target.value = source.value;
     target.hasSeenOutput = source.hasSeenOutput;
     target.written = source.written && equalBytes(source.written, moved) ? moved : undefined;

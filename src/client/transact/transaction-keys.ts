@@ -154,10 +154,14 @@ export class TransactionKeys<Key = GivenBytes> {
     const write = read && buffer.find(whole);
     const isAsRead = write === undefined || (write.value !== undefined && write.value === read!.written);
     const replace = options.replace === true;
-    const text = encode({ stored, hasSeenOutput, mayMerge: isAsRead, replace, roundedNumbers });
+    let isMerged = false;
+    const onMerge = (): void => {
+      isMerged = true;
+    };
+    const text = encode({ stored, hasSeenOutput, mayMerge: isAsRead, onMerge, replace, roundedNumbers });
     if (replace) seen.outputs.checkReplace(whole);
     else if (typeof this.#seenPart !== "string")
-      seen.outputs.checkPut(whole, this.#seenPart, { json, text, stored });
+      seen.outputs.checkPut(whole, this.#seenPart, { json, text, stored, isMerged });
     this.#put(whole, text, options);
     if (read !== undefined && isAsRead && !replace) read.written = buffer.find(whole)!.value;
   }

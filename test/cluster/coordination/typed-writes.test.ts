@@ -566,28 +566,252 @@ test(
   }),
 );
 
-test.each([(value) => ({ ...value }), structuredClone])(
-  "a put behind a preprocess that copies its input stores no stripped field, and each declared one: %#",
+const camel = (value) =>
+  Object.fromEntries(Object.entries(value).map(([name, part]) => [name.replace("_a", "A"), part]));
+const Admin = z.object({ id: z.number(), isAdmin: z.boolean().default(false) });
+
+test.each([
+  z.preprocess(camel, Admin),
+  z.preprocess(camel, Admin.extend({ isAdmin: z.boolean().catch(false) })),
+  z.preprocess((user) => ({ ...user, isAdmin: user.isAdmin ?? user.is_admin }), Admin),
+  z.preprocess(({ is_admin, ...user }) => ({ isAdmin: is_admin === true, ...user }), Admin),
+])("a field that a preprocess renames is written, and is never stored under both names: %#", (schema) =>
+  onStage(async ({ client }) => {
+    const users = client.collection("a/", schema);
+    const [before, after] = [true, false].map((is_admin) => ({ id: 1, is_admin }));
+    for (const write of [
+      () => users.put("a", after),
+      () => users.modify("a", () => after),
+      () => writeBacks.get(client, users, () => after),
+    ]) {
+      await client.putJson("a/a", before);
+      await write();
+      expect(await client.getJson("a/a")).toEqual(after);
+    }
+    await client.putJson("a/a", before);
+    for (const change of [{ isAdmin: false }, { id: 2 }]) {
+      const error = await errorOf(writeBacks.get(client, users, (user) => ({ ...user, ...change })));
+      expect([error.name, await client.getJson("a/a")]).toEqual(["TypeError", before]);
+    }
+  })(),
+);
+
+test(
+  "modify writes a field that the schema reads in the stored value, although it ignores it in the new one",
+  onStage(async ({ client }) => {
+    const schema = z.preprocess((user) => ({ id: user.id, isAdmin: user.isAdmin ?? user.is_admin }), Admin);
+    const after = { id: 1, isAdmin: false, is_admin: false };
+    await client.putJson("a/a", { id: 1, is_admin: true });
+    await client.collection("a/", schema).modify("a", () => after);
+    expect(await client.getJson("a/a")).toEqual(after);
+  }),
+);
+
+test.each([(value) => ({ ...value }), (value) => structuredClone(value)])(
+  "a preprocess that copies an object reads all its fields, so they are stored unless the object is strict: %#",
   (copy) =>
     onStage(async ({ client }) => {
-      const shape = {
-        nick: z.string().refine(Boolean),
-        more: z.unknown(),
-        home: z.object({ city: z.string() }),
-      };
-      const value = { nick: "al", more: { nick: "a", b: 1 }, home: { city: "x" } };
-      const body = { ...value, password: "p", home: { city: "x", code: 1 } };
-      const store = async (object) => {
-        const schema = z.preprocess(
-          (given) => copy(given),
-          object.transform(({ nick, home }) => ({ nick, home })),
-        );
-        await client.collection("a/", schema).put("1", body);
-        return client.getJson("a/1");
-      };
-      expect(await store(z.object(shape))).toEqual(value);
-      expect((await store(z.looseObject(shape))).password).toBe("p");
+      const body = { nick: "al", password: "p" };
+      const put = (schema) => client.collection("a/", schema).put("1", body);
+      await put(z.preprocess(copy, z.object({ nick: z.string() })));
+      expect(await client.getJson("a/1")).toEqual(body);
+      await put(z.object({ nick: z.preprocess((nick) => nick, z.string()) }));
+      expect(await client.getJson("a/1")).toEqual({ nick: "al" });
+      const strict = z.preprocess(copy, z.strictObject({ nick: z.string() }));
+      expect((await errorOf(put(strict))).code).toBe("NotValid");
     })(),
+);
+
+test(
+  "a put expands a recursive schema no further than the value goes",
+  onStage(async ({ client }) => {
+    let depth = 0;
+    const treeOf = () =>
+      z.object({
+        value: z.number(),
+        get children() {
+          if (++depth > 1000) throw new Error("the schema is expanded without end");
+          return z.array(treeOf()).optional();
+        },
+      });
+    await client.collection("a/", treeOf()).put("a", { value: 1, extra: 1 });
+    expect(await client.get("a/a")).toBe('{"value":1}');
+  }),
+);
+
+const Seat = z
+  .object({
+    row: z.number(),
+    slot: z.number(),
+    name: z.string(),
+    city: z.string(),
+    plan: z.enum(["free", "pro"]).catch("free"),
+    at: z.coerce.date(),
+  })
+  .partial();
+const [ada, bob, eve] = ["ada", "bob", "eve"].map((name, at) => ({ slot: at + 1, name, email: `${name}@x` }));
+const goDate = (day) => `2027-01-0${day}T00:00:00.123456789Z`;
+
+/** Each row has the stored objects, a function of their outputs, and the result, unless the write is refused. */
+const moves = {
+  "a swap that keeps the slots": [
+    { a: ada, b: bob },
+    ({ a, b }) => ({ a: { ...b, slot: 1 }, b: { ...a, slot: 2 } }),
+  ],
+  "a swap that keeps most fields": [
+    { a: { ...ada, row: 1 }, b: { ...bob, row: 2 } },
+    ({ a, b }) => ({ a: { ...b, slot: 1, row: 1 }, b: { ...a, slot: 2, row: 2 } }),
+  ],
+  "a swap with an object that has no unknown field": [
+    { a: { slot: 1, name: "ada" }, b: bob },
+    ({ a, b }) => ({ a: { ...b, slot: 1 }, b: { ...a, slot: 2 } }),
+  ],
+  "a swap of a value that the schema hides": [
+    { a: { name: "ada", plan: "enterprise" }, b: { name: "bob", plan: "free" } },
+    ({ a, b }) => ({ a: b, b: a }),
+  ],
+  "a swap that overwrites a value that the schema hides": [
+    { a: { plan: "enterprise" }, b: { plan: "pro" }, c: ada },
+    ({ a, b }) => ({ a: b, b: a, c: { slot: 1, name: "ada" } }),
+  ],
+  "a rotation": [
+    { a: ada, b: bob, c: eve },
+    ({ a, b, c }) => ({ a: { ...b, slot: 1 }, b: { ...c, slot: 2 }, c: { ...a, slot: 3 } }),
+  ],
+  "a rotation of numbers": [
+    { a: { slot: 1, e: 1 }, b: { slot: 2, e: 2 }, c: { slot: 3, e: 3 } },
+    ({ a, b, c }) => ({ a: b, b: c, c: a }),
+  ],
+  "a shift": [{ a: ada, b: bob }, ({ a }) => ({ a: { slot: 1, name: "new" }, b: { ...a, slot: 2 } })],
+  "a move onto unknown fields": [
+    { a: ada, b: { slot: 2, name: "bob" } },
+    ({ b }) => ({ a: { ...b, slot: 1 } }),
+  ],
+  "a move with a change": [{ a: ada }, ({ a }) => ({ b: { ...a, slot: 2 } })],
+  "increments that pass each other's values": [
+    { a: ada, b: bob, c: eve },
+    ({ a, b, c }) => ({ a: { ...a, slot: 2 }, b: { ...b, slot: 3 }, c: { ...c, slot: 4 } }),
+    { a: { ...ada, slot: 2 }, b: { ...bob, slot: 3 }, c: { ...eve, slot: 4 } },
+  ],
+  "a field that gets the value which another object keeps": [
+    { a: { ...ada, city: "x" }, b: { ...bob, city: "y" } },
+    ({ a, b }) => ({ a: { ...a, city: "y" }, b }),
+    { a: { ...ada, city: "y" }, b: { ...bob, city: "y" } },
+  ],
+  "an exchange of one number among several fields": [
+    { a: { ...ada, city: "x" }, b: { ...bob, city: "y" } },
+    ({ a, b }) => ({ a: { ...a, slot: 2 }, b: { ...b, slot: 1 } }),
+    { a: { ...ada, city: "x", slot: 2 }, b: { ...bob, city: "y", slot: 1 } },
+  ],
+  "an exchange beside dates that stay": [
+    { a: { city: "x", at: goDate(1) }, b: { city: "y", at: goDate(2) } },
+    ({ a, b }) => ({ a: { ...a, city: "y" }, b: { ...b, city: "x" } }),
+    { a: { city: "y", at: goDate(1) }, b: { city: "x", at: goDate(2) } },
+  ],
+  "a removal beside a change": [
+    { a: ada, b: bob },
+    ({ a }) => ({ a: { ...a, slot: 7 } }),
+    { a: { ...ada, slot: 7 } },
+  ],
+};
+
+test.each(Object.keys(moves))(
+  "between keys and within a value, each object keeps its stored data: %s",
+  (name) =>
+    onStage(async ({ client }) => {
+      const [stored, next, expected] = moves[name];
+      const check = async (call, read) => {
+        if (expected === undefined) expect(await errorOf(call)).toBeInstanceOf(TypeError);
+        else await call;
+        expect(await read()).toEqual(expected ?? stored);
+      };
+      const seats = client.collection("s/", Seat);
+      const all = async (keys) =>
+        Object.fromEntries((await keys.scan().toArray()).map(({ key, value }) => [key, value]));
+      for (const order of [
+        ["a", "b", "c"],
+        ["c", "b", "a"],
+      ]) {
+        for (const key of order)
+          await (stored[key] ? client.putJson(`s/${key}`, stored[key]) : seats.delete(key));
+        const call = client.transact(async (tx) => {
+          const view = tx.collection(seats);
+          const values = next(await all(view));
+          for (const key of order) values[key] ? view.put(key, values[key]) : view.delete(key);
+        });
+        await check(call, () => all(client.collection("s/")));
+      }
+      await client.putJson("v/a", stored);
+      const values = client.collection("v/", z.record(z.string(), Seat));
+      await check(writeBacks.putIfRevision(client, values, next), () => client.getJson("v/a"));
+    })(),
+);
+
+test(
+  "an object cannot leave its stored data behind when it moves out of a value, or is copied onto another key",
+  onStage(async ({ client }) => {
+    const boards = client.collection("b/", z.record(z.string(), z.record(z.string(), Seat)));
+    const seats = client.collection("s/", Seat);
+    await client.putJson("b/a", { todo: { j: ada }, done: {} });
+    await client.putJson("b/b", { done: {} });
+    await client.putJson("s/a", { ...ada, city: "x" });
+    await client.putJson("s/b", { ...bob, city: "y" });
+    for (const write of [
+      (view, _, job) => view.put("a", { todo: {}, done: { j: job } }),
+      (view) => view.put("a", { todo: {}, done: { j: { slot: 8, name: "new" } } }),
+      (view, _, job) => [view.put("a", { todo: {}, done: {} }), view.put("b", { done: { j: job } })],
+      (view, other, job) => [other.put("new", job), view.put("a", { todo: {}, done: {} })],
+      async (_, other) => other.put("a", { ...(await other.getMany(["a", "b"]))[1], slot: 1 }),
+    ]) {
+      const call = client.transact(async (tx) => {
+        const [board] = await tx.collection(boards).getMany(["a", "b"]);
+        await write(tx.collection(boards), tx.collection(seats), { ...board.todo.j, slot: 9 });
+      });
+      expect((await errorOf(call)).message, `${write}`).toMatch(/has moved|tx\.rename/);
+    }
+  }),
+);
+
+test(
+  "a merge does not turn a number beyond the range of JavaScript into null",
+  onStage(async ({ client }) => {
+    await client.put("a/a", '{"slot":1,"huge":1e400}');
+    const call = writeBacks.get(client, client.collection("a/", Seat), () => ({ slot: 2 }));
+    expect(await errorOf(call)).toBeInstanceOf(TypeError);
+    expect(await client.get("a/a")).toBe('{"slot":1,"huge":1e400}');
+  }),
+);
+
+test(
+  "two counters of one value go up, although one reaches the other's old number",
+  onStage(async ({ client }) => {
+    const Count = z.object({ n: z.number() });
+    await client.put("a/a", '{"day":{"n":4},"total":{"n":5,"unit":"x"}}');
+    const counts = client.collection("a/", z.object({ day: Count, total: Count }));
+    await writeBacks.get(client, counts, () => ({ day: { n: 5 }, total: { n: 6 } }));
+    expect(await client.get("a/a")).toBe('{"day":{"n":5},"total":{"n":6,"unit":"x"}}');
+  }),
+);
+
+test(
+  "tx.rename takes array keys, and puts after it change the moved values",
+  onStage(async ({ client }) => {
+    const seats = client.collection(["seats"], Seat);
+    await client.collection(["seats"]).put([1], ada);
+    await client.collection(["seats"]).put([2], bob);
+    await client.transact(async (tx) => {
+      const [a, b] = await tx.collection(seats).getMany([[1], [2]]);
+      await tx.rename(["seats", 1], ["spare", 1]);
+      await tx.namespace(["seats"]).rename([2], [1]);
+      await tx.rename(["spare", 1], ["seats", 2]);
+      tx.collection(seats).put([1], { ...b, slot: 1 });
+      tx.collection(seats).put([2], { ...a, slot: 2 });
+    });
+    expect(await client.collection(["seats"]).getMany([[1], [2]])).toEqual([
+      { ...bob, slot: 1 },
+      { ...ada, slot: 2 },
+    ]);
+  }),
 );
 
 test(

@@ -166,14 +166,15 @@ test.each(Object.keys(libraries))("with %s, one change of a stored value changes
 );
 
 test(
-  "behind a transform of Valibot that copies its input, a put stores no stripped field",
+  "behind a transform of Valibot that renames a field, modify writes that field",
   onStage(async ({ client }) => {
     const schema = v.pipe(
       v.any(),
-      v.transform((value) => ({ ...value })),
-      v.object({ nick: v.string() }),
+      v.transform(({ is_admin, ...user }) => ({ ...user, isAdmin: is_admin })),
+      v.object({ id: v.number(), isAdmin: v.optional(v.boolean(), false) }),
     );
-    await client.collection("a/", schema).put("1", { nick: "al", password: "p" });
-    expect(await client.get("a/1")).toBe('{"nick":"al"}');
+    await client.put("a/1", '{"id":1,"is_admin":true}');
+    await client.collection("a/", schema).modify("1", (user) => ({ ...user, is_admin: false }));
+    expect(await client.get("a/1")).toBe('{"id":1,"is_admin":false}');
   }),
 );
