@@ -31,7 +31,7 @@ const optionalParts = ["http", "etcd", "backup"] as const;
  *
  * The settings `http`, `etcd` and `backup` count only if the option of the same name is true. Without the option, `http`
  * and `etcd` cause a warning, and `backup` is refused. The main port of a secure server speaks HTTP and etcd's API unless
- * that option is false, or the setting `protocols` omits it.
+ * that option is false, that setting is ignored, or the setting `protocols` omits it.
  *
  * The server shares the event loop with the program. While the program blocks the loop, the server does not answer.
  */
@@ -43,10 +43,11 @@ export async function startKVServer(
 ): Promise<KVServer> {
   const given = new GivenSettings({}, new Map(), "", homeDirectory(), memoryLimit());
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
-  const protocols = (config.protocols ?? ["native", "http", "etcd"]).filter(
-    (name) => name === "native" || options[name] !== false,
+  // The main port must not speak a protocol whose settings are ignored.
+  const protocols = (config.protocols ?? (["native", "http", "etcd"] as const)).filter(
+    (name) => name === "native" || (options[name] ?? config[name] === undefined),
   );
-  const obeyed = { ...config, ...((options.http === false || options.etcd === false) && { protocols }) };
+  const obeyed = { ...config, protocols };
   const onMainPort: readonly string[] = mainPortProtocolsOf(obeyed);
   for (const part of optionalParts) {
     if (options[part] === true && config[part] === undefined && !onMainPort.includes(part))

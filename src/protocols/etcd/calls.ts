@@ -75,6 +75,16 @@ export class Calls implements CallOwner {
     return this.host.services.isAuthEnabled && this.mainPortClients.has(client);
   }
 
+  /** Whether the call is refused whatever its requests say, so that they need not be read. */
+  lacksLogin(method: GrpcMethod, client: ClientIdentity, token: string | undefined): boolean {
+    return (
+      this.isGuarded(client) &&
+      !method.isPublic &&
+      token === undefined &&
+      client.certificate?.loginName === undefined
+    );
+  }
+
   /** Returns undefined if the call is refused. The transport has the error then. */
   begin(method: GrpcMethod, transport: Transport): RunningCall | undefined {
     const { member } = this.host.services;
@@ -85,9 +95,8 @@ export class Calls implements CallOwner {
     this.#counts.get(method)!.started++;
     if (member === undefined || (this.#scope.isClosed && isLongLived(method)))
       return this.#refuse(method, transport, errors.stopped);
+    if (this.lacksLogin(method, client, token)) return this.#refuse(method, transport, errors.userEmpty);
     const isGuarded = this.isGuarded(client);
-    if (isGuarded && !method.isPublic && token === undefined && client.certificate?.loginName === undefined)
-      return this.#refuse(method, transport, errors.userEmpty);
     if (needsLeader && this.isLeaderless(1)) return this.#refuse(method, transport, errors.noLeader);
     const problem = transport.use(isGuarded ? "request" : useOf(method));
     if (problem !== undefined) return this.#refuse(method, transport, ownError(code.unavailable, problem));

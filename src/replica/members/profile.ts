@@ -42,13 +42,24 @@ export function ownServer(config: ServerConfig): OwnServer {
   const { servers, me, etcd, tls, secure, membership = {} } = config;
   const { peerUrls, clientUrls } = membership;
   const server = { ...servers[me]!, ...(peerUrls && { peerUrls }), ...(clientUrls && { clientUrls }) };
-  const urls = tcpUrlsOf(etcd?.listen);
+  const isOnMainPort = mainPortProtocolsOf(config).includes("etcd");
+  // Clients of the main port cannot reach a port on another address of loopback.
+  const urls = tcpUrlsOf(etcd?.listen).filter(
+    (each) =>
+      !(
+        secure &&
+        isOnMainPort &&
+        !etcd?.nativeClients &&
+        isLoopbackAddress(each) &&
+        each.host !== server.host
+      ),
+  );
   const url =
     urls.find(({ host }) => host === server.host || isAnyHost(host)) ??
     urls.find((each) => !isLoopbackAddress(each)) ??
     urls[0];
   if (etcd === undefined || url === undefined) {
-    const ofMainPort = mainPortProtocolsOf(config).includes("etcd") ? `https://${formatAddress(server)}` : "";
+    const ofMainPort = isOnMainPort ? `https://${formatAddress(server)}` : "";
     const etcdUrl = etcd?.advertise ?? (isServerUrl(ofMainPort) ? ofMainPort : undefined);
     return { ...server, ...(etcdUrl && { etcdUrl }) };
   }

@@ -51,6 +51,7 @@ export function extendMainPort(
     answered: (status) => monitor.portAnswered("http", status),
     ...(etcd && { serveHttp2: (stream, refusal) => etcd.serveOnMainPort(stream, refusal) }),
   });
+  monitor.portOpened("main", listener);
   // gRPC offers only h2, so all other clients get HTTP/1.1.
   server.acceptHttp({
     alpn: etcd === undefined ? ["http/1.1"] : ["http/1.1", "h2"],

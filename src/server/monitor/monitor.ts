@@ -39,7 +39,7 @@ export class Monitor {
   readonly health: HealthObserver;
   readonly #options: MonitorOptions;
   readonly #responses: Record<SidePortName, Record<number, number>> = { http: { 200: 0 }, etcd: { 0: 0 } };
-  readonly #openPorts = new Map<SidePortName, { readonly connectionCount: number }>();
+  readonly #openPorts = new Map<SidePortName | "main", { readonly connectionCount: number }>();
   #freeDiskBytes: number | undefined;
   #isMeasuringDisk = false;
 
@@ -59,8 +59,8 @@ export class Monitor {
     });
   }
 
-  /** Adds the connections of a side port to the metrics. */
-  portOpened(name: SidePortName, port: { readonly connectionCount: number }): void {
+  /** Adds the connections of a side port, or those of HTTP and etcd's API on the main port, to the metrics. */
+  portOpened(name: SidePortName | "main", port: { readonly connectionCount: number }): void {
     this.#openPorts.set(name, port);
   }
 
@@ -129,7 +129,7 @@ export class Monitor {
   }
 
   #writeServer(out: Exposition, node: Node | undefined, conditions: readonly HealthCondition[]): void {
-    const { env, version, ports, security, lifecycle } = this.#options;
+    const { env, version, security, lifecycle } = this.#options;
     const replica = node?.replica;
     const ids = { node: replica?.identity.nodeId ?? "", cluster_id: replica?.identity.clusterId ?? "" };
     out.gauge("server_info", "The version and the ids of this server.", [[{ version, ...ids }, 1]]);
@@ -170,6 +170,22 @@ export class Monitor {
     const hasTime = this.isWorking && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);
+    this.#writePorts(out);
+    out.gauge("disk_free_bytes", "Free space on the disk of the data directory.", this.#freeDiskBytes);
+    const ends: Record<string, number> = {};
+    for (const { use, notAfterMs } of security.expiries())
+      ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);
+    out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", by("use", ends));
+    const listEnds = by("use", security.revocationListEnds());
+    out.gauge(
+      "crl_expiry_timestamp_seconds",
+      "The date of the next update of the revocation list.",
+      listEnds,
+    );
+  }
+
+  #writePorts(out: Exposition): void {
+    const { ports } = this.#options;
     const { client, peer, clientsMax } = ports.usage;
     out.gauge("connections", "Accepted connections of the native protocol.", by("side", { client, peer }));
     out.gauge("client_connections_max", "The most clients that this server accepts.", clientsMax);
@@ -177,6 +193,16 @@ export class Monitor {
       "connection_limit_hits_total",
       "Connections and calls that a full port has closed or refused.",
       by("port", ports.budget.limitHits),
+    );
+    out.gauge(
+      "main_port_http_connections",
+      "Open connections of HTTP and etcd's API on the main port.",
+      this.#openPorts.get("main")?.connectionCount,
+    );
+    out.gauge(
+      "main_port_http_connections_max",
+      "The most connections of HTTP and etcd's API that the main port keeps open.",
+      ports.budget.shareOf("main").max(),
     );
     for (const [name, title] of Object.entries(sidePortTitles) as [SidePortName, string][]) {
       const connectionsMax = ports.budget.shareOf(name).max();
@@ -196,17 +222,6 @@ export class Monitor {
         by("code", this.#responses[name]),
       );
     }
-    out.gauge("disk_free_bytes", "Free space on the disk of the data directory.", this.#freeDiskBytes);
-    const ends: Record<string, number> = {};
-    for (const { use, notAfterMs } of security.expiries())
-      ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);
-    out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", by("use", ends));
-    const listEnds = by("use", security.revocationListEnds());
-    out.gauge(
-      "crl_expiry_timestamp_seconds",
-      "The date of the next update of the revocation list.",
-      listEnds,
-    );
   }
 
   #writeMemory(out: Exposition, node: Node | undefined, usage: ProcessUsage | undefined): void {

@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { keyHolderServerName } from "../../../src/rpc/key-proof.ts";
+import { startKVServer } from "../../../src/server/embedded-server.ts";
 import { TestCa } from "../../support/certificates.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
@@ -31,7 +32,13 @@ test("each member serves HTTP and etcd's API to a user, and MemberList names the
     version: expect.any(String),
     etcdserver: "3.7.0",
   });
-  expect((await askHttp1(port, {}, "GET /metrics", asRoot)).body).toContain("kvraft_has_leader 1");
+  const { body: metrics } = await askHttp1(port, {}, "GET /metrics", asRoot);
+  expect(metrics).toContain("kvraft_has_leader 1");
+  expect(metrics).toMatch(/^kvraft_main_port_http_connections [1-9]/m);
+  // Without a login, the answer does not wait for a large body.
+  const large = { headers: { "Content-Length": 1_000_000 } };
+  expect((await askHttp1(port, {}, "POST /v3/kv/put", large)).body).toContain("user name is empty");
+  expect((await askHttp1(port, {}, "POST /v3/auth/authenticate", large)).status).toBe(429);
   expect((await askHttp1(port, {}, "GET /", asRoot)).status).toBe(404);
   expect((await askHttp1(port, {}, "GET /readyz/leader")).body).toBe("ok\n");
 
@@ -46,6 +53,18 @@ test("each member serves HTTP and etcd's API to a user, and MemberList names the
 
   expect(await cluster.stop(1)).toBe(0);
   expect((await watch.ended).details).toBe("etcdserver: server stopped");
+});
+
+test("an embedded server's main port lacks a protocol whose settings it ignores", async () => {
+  await using cluster = new Cluster({
+    key: makeSecureFiles(),
+    nodes: 1,
+    settings: { etcd: { tokenTtl: "5m" } },
+  });
+  const server = await startKVServer(cluster.servers[0].configPath, { log: () => {} });
+  const { body } = await askHttp1(cluster.ports[0], {}, "GET /version").finally(() => server.stop());
+  expect(Object.keys(JSON.parse(body))).toContain("version");
+  expect(body).not.toContain("etcd");
 });
 
 test("a client without credentials learns nothing: during the formation, afterwards, and at a standby", async () => {

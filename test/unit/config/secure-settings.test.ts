@@ -97,6 +97,7 @@ test.each([
 test.each([
   ["", "https://db1:5001"],
   ["etcd: {tokenTtl: 5m}", "https://db1:5001"],
+  ["etcd: 2379", "https://db1:5001"],
   ["etcd: {advertise: 'https://lb:443'}", "https://lb:443"],
   ["protocols: [native, http]", undefined],
 ])("with %j, the list of members names %j for etcd's API", (text, url) =>

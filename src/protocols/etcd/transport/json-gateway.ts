@@ -3,11 +3,12 @@ import { makeRoomForShapes } from "../../../env/shapes.ts";
 import { code, EtcdError, errors, ownError } from "../../../etcd-format/errors.ts";
 import { decodeJson } from "../../../etcd-format/wire/json.ts";
 import type { Message, MessageName } from "../../../etcd-format/wire/messages.ts";
-import { type Bytes, fromUtf8, toUtf8 } from "../../../lib/bytes.ts";
+import { type Bytes, emptyBytes, fromUtf8, toUtf8 } from "../../../lib/bytes.ts";
 import { messageOf } from "../../../lib/error.ts";
 import type { HttpResponse } from "../../http1/response.ts";
 import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
+import { metadataOf } from "../metadata.ts";
 import { timeoutMsMax } from "../running-call.ts";
 import { JsonTransport } from "./json-transport.ts";
 import { errorResponse, type PlainRequest } from "./plain-request.ts";
@@ -15,6 +16,8 @@ import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts
 
 /** A body has at most this many requests. */
 const requestsMax = 1024;
+/** The largest request that needs no login is a name with a password. */
+const publicBodyBytesMax = 16 * 1024;
 
 /** Answers a call whose requests and responses are JSON. A stream has one response on each line. */
 export async function answerJson(
@@ -23,8 +26,18 @@ export async function answerJson(
   request: PlainRequest,
 ): Promise<HttpResponse> {
   const { settings } = calls.host;
+  const metadata = metadataOf({
+    get: (name) =>
+      request.header(`grpc-metadata-${name}`) ?? (name === "token" ? undefined : request.header(name)),
+  });
   // Base64 makes the request a third larger.
-  const body = await request.readBody(Math.ceil((messageBytesMax(settings) * 4) / 3));
+  const bytesMax =
+    method.isPublic && calls.isGuarded(request.client)
+      ? publicBodyBytesMax
+      : Math.ceil((messageBytesMax(settings) * 4) / 3);
+  const body = calls.lacksLogin(method, request.client, metadata.token)
+    ? emptyBytes
+    : await request.readBody(bytesMax);
   makeRoomForShapes(body);
   let requests: Message<MessageName>[];
   try {
@@ -43,7 +56,7 @@ export async function answerJson(
     return errorResponse(ownError(code.unavailable, text));
   }
   if (!(await calls.readiness.wait(request.signal, timeoutMsMax))) return errorResponse(errors.timedOut);
-  const transport = new JsonTransport(calls, method, request);
+  const transport = new JsonTransport(calls, method, request, metadata);
   const { call } = transport;
   for (const message of requests) call?.received(message, Math.floor((body.length * 0.75) / requests.length));
   call?.receivedAll();

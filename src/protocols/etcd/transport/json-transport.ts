@@ -10,7 +10,7 @@ import { ClientGone } from "../../http1/socket-stream.ts";
 import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
 import type { ClientIdentity } from "../logins.ts";
-import { type Metadata, metadataOf } from "../metadata.ts";
+import type { Metadata } from "../metadata.ts";
 import { Backlog, type Consumer, callBytesMax } from "../output-budget.ts";
 import type { RunningCall, Transport } from "../running-call.ts";
 import type { PlainRequest } from "./plain-request.ts";
@@ -41,17 +41,14 @@ export class JsonTransport implements Transport, ClientConnection, Consumer {
   #hasEnded = false;
   #wake: (() => void) | undefined;
 
-  constructor(calls: Calls, method: GrpcMethod, request: PlainRequest) {
+  constructor(calls: Calls, method: GrpcMethod, request: PlainRequest, metadata: Metadata) {
     this.#calls = calls;
     this.#method = method;
     this.#json = new JsonParts(method.output);
     this.#request = request;
     this.client = request.client;
     this.remote = request.client.remote;
-    this.metadata = metadataOf({
-      get: (name) =>
-        request.header(`grpc-metadata-${name}`) ?? (name === "token" ? undefined : request.header(name)),
-    });
+    this.metadata = metadata;
     this.memory = request.reserveForCall();
     this.call = calls.begin(method, this);
     calls.budget.consumers.add(this);
