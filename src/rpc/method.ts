@@ -54,6 +54,7 @@ export const method = {
   revokeTokens: 64,
   closeAttempts: 65,
   figures: 66,
+  clusterStatus: 67,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

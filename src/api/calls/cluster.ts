@@ -49,6 +49,8 @@ export interface StatusOfMember {
   readonly status: string;
 }
 
+const statusesOfMembers = list(struct<StatusOfMember>({ nodeId: codec.id, address: text(), status: text() }));
+
 export const clusterCalls = {
   isLeader: declareCall({
     id: method.isLeader,
@@ -71,11 +73,20 @@ export const clusterCalls = {
   memberStatuses: declareCall({
     id: method.memberStatuses,
     request: codec.nothing,
-    response: list(struct<StatusOfMember>({ nodeId: codec.id, address: text(), status: text() })),
+    response: statusesOfMembers,
     permission: "purge",
     route: "local",
     level: purgeLevel,
     needsUsers: true,
+  }),
+  /** Like `memberStatuses`, at any feature level, and for each user who may read `/v1/status`. */
+  clusterStatus: declareCall({
+    id: method.clusterStatus,
+    request: codec.nothing,
+    response: statusesOfMembers,
+    permission: "status",
+    route: "local",
+    since: "0.17.0",
   }),
   /** Asks for the revision that was current so many ms ago. */
   revisionBefore: declareCall({

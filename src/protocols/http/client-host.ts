@@ -1,6 +1,7 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import { leaderOf } from "../../api/cluster-health.ts";
 import type { ClientCore } from "../../client/client-core.ts";
+import { statusThroughMember } from "../../client/cluster/status-through-member.ts";
 import type { KVClient } from "../../client/kv-client.ts";
 import { hasCode } from "../../client/kv-error.ts";
 import { readUsers } from "../../client/users/user-calls.ts";
@@ -76,8 +77,8 @@ export class ClientHost implements HttpHost {
     return { usersOn: list.isEnabled, user: list.user, writesAllowed: true, ...ownPermissionsOf(list) };
   }
 
-  async statusOf({ client }: HostCall): ReturnType<HttpHost["statusOf"]> {
-    const nodes = await client.status();
+  async statusOf(): ReturnType<HttpHost["statusOf"]> {
+    const nodes = await statusThroughMember(this.#options.core);
     return { self: leaderOf(nodes) ?? nodes.find(({ reachable }) => reachable), nodes };
   }
 

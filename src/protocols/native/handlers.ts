@@ -37,6 +37,7 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       caller.answered(statusJson());
     },
     memberStatuses: (_, caller) => caller.answerLater(status.askMembers(statusJson)),
+    clusterStatus: (_, caller) => caller.answerLater(status.askMembers(statusJson)),
     revisionBefore(ageMs, caller) {
       const [revision, oldestRevision] = [status.revisionBefore(ageMs), status.compactRevision];
       if (revision !== undefined) return caller.answered(revision);

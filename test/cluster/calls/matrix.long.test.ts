@@ -61,6 +61,7 @@ const requests: [string, number, string, number?][] = [
   ["memberStatuses", 63, ""],
   ["closeAttempts, other term", 65, "7f01"],
   ["figures", 66, ""],
+  ["clusterStatus", 67, ""],
   ["servers", 12, ""],
   ["unknown", 99, ""],
 ];

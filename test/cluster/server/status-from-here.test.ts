@@ -2,6 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { verdictOn } from "../../../src/cli/status/health.ts";
 import { statusTable } from "../../../src/cli/status/status.ts";
+import { ClientCore } from "../../../src/client/client-core.ts";
+import { statusThroughMember } from "../../../src/client/cluster/status-through-member.ts";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
 import { World } from "../../support/simulated/world.ts";
 
@@ -20,7 +22,9 @@ async function tunnelled(role) {
   const env = { clock: world.clock, net: { connect } };
   const client = new KVClient(clientEndsOf([tunnel], env), { env, timeoutMs: 5000 });
   const others = world.machines.filter((machine) => machine !== target);
-  return { world, others, status: () => world.wait(client.statusFromHere()) };
+  const throughMember = () =>
+    world.wait(statusThroughMember(new ClientCore(clientEndsOf([tunnel], env), { env, timeoutMs: 5000 })));
+  return { world, others, throughMember, status: () => world.wait(client.statusFromHere()) };
 }
 
 describe.each(["leader", "follower"])("through a tunnel to a %s", (role) => {
@@ -34,6 +38,21 @@ describe.each(["leader", "follower"])("through a tunnel to a %s", (role) => {
     expect(problems).toEqual(others.map(({ address }) => expect.stringContaining(`sim:${address.port}`)));
     expect(statusTable(nodes, false)).toMatch(/cannot be reached from\s+here/);
     expect(statusTable(nodes, false)).not.toContain("member replace");
+  });
+
+  test("kvraft console shows each member once, as the reached member sees it", async () => {
+    const { world, others, throughMember } = await tunnelled(role);
+    const seen = async () => {
+      const nodes = await throughMember();
+      return [verdictOn(nodes).health, nodes.length, nodes.filter(({ reachable }) => reachable).length];
+    };
+    expect(await seen()).toEqual(["healthy", 3, 3]);
+    others.find((machine) => machine !== world.leader).mute(true);
+    await world.run(3000);
+    expect(await seen()).toEqual(["degraded", 3, 2]);
+    for (const machine of others) machine.crash();
+    await world.run(3000);
+    expect(await seen()).toEqual(["unavailable", 3, 1]);
   });
 
   test.each([
