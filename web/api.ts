@@ -69,10 +69,9 @@ export function followLink(): void {
   beginLogin(token);
 }
 
-/** Forgets the token. Fires the event `login` on the window. */
+/** Forgets the token, except that of a link, with which a reload tries again. Fires the event `login` on the window. */
 export function endLogin(reason?: string): void {
-  if (needsLink) return;
-  tabItems.removeItem(tokenItem);
+  if (!needsLink) tabItems.removeItem(tokenItem);
   endOfLogin = reason;
   dispatchEvent(new Event("login"));
 }

@@ -68,7 +68,25 @@ async function loadAccess(): Promise<Access> {
 function Console() {
   const [logins, setLogins] = useState(0);
   useWindowEvent("login", () => setLogins(logins + 1));
-  return <Session key={logins} />;
+  return needsLink && whyLoginEnded() ? <EndedLink /> : <Session key={logins} />;
+}
+
+/** Sends no request, because each would be a refused login in the servers' audit log. */
+function EndedLink() {
+  return (
+    <>
+      <Header />
+      <main>
+        <h1>The login has ended</h1>
+        <p class="note bad" role="alert">
+          {whyLoginEnded()}.
+        </p>
+        <p>
+          If the password has changed, start <code>kvraft console</code> again with the new one.
+        </p>
+      </main>
+    </>
+  );
 }
 
 const needsLogin = ({ usersOn, user }: Access): boolean => usersOn && !user;

@@ -4,7 +4,7 @@ import { describePermission } from "./access/grant-warnings.ts";
 import { OwnPermissions } from "./access/own-permissions.tsx";
 import type { Permission } from "./access/rights.ts";
 import { useRights } from "./access/use-rights.ts";
-import { endLogin, jsonBody, request, unreadable } from "./api.ts";
+import { endLogin, jsonBody, needsLink, request, unreadable } from "./api.ts";
 import { ChangeButton, DialogButton, Field, Select, type Submit } from "./parts/controls.tsx";
 import { Card, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { type Loaded, useLoad } from "./parts/use-load.ts";
@@ -45,7 +45,7 @@ export function UsersPage({ usersOn, user }: { usersOn: boolean; user: string | 
   const tables = useMemo(() => <UsersAndRoles usersOn={usersOn} />, [usersOn]);
   return (
     <>
-      <PageHead title="Users and roles">{user !== undefined && <OwnPassword />}</PageHead>
+      <PageHead title="Users and roles">{user !== undefined && !needsLink && <OwnPassword />}</PageHead>
       {isAdmin ? (
         tables
       ) : (

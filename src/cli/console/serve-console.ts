@@ -1,7 +1,4 @@
 import { createHash, timingSafeEqual } from "node:crypto";
-import { mkdtempDisposableSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { nanoid } from "nanoid";
 import { ClientCore } from "../../client/client-core.ts";
 import { type KVClient, makeKVClient } from "../../client/kv-client.ts";
@@ -9,6 +6,7 @@ import { readUsers } from "../../client/users/user-calls.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { BunNet } from "../../env/net/bun-net.ts";
 import { buildOfProgram } from "../../env/program-version.ts";
+import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import { checkHost } from "../../protocols/http/browser-guard.ts";
 import { ClientHost, consoleConnectionsMax, consoleLimits } from "../../protocols/http/client-host.ts";
@@ -39,11 +37,10 @@ export function serveConsole(
     asked = given;
     return context.openClient(...given);
   };
-  return withClient({ ...context, openClient }, settings, async (client) => {
+  const serve = async (client: KVClient, path: string): Promise<number> => {
     const token = nanoid(32);
     await using stack = new AsyncDisposableStack();
-    const { path } = stack.use(mkdtempDisposableSync(join(tmpdir(), "kvraft-console-")));
-    const host = await hostOf(context, stack, client as KVClient, asked, token, path);
+    const host = await hostOf(context, stack, client, asked, token, path);
     const listener = listen(stack, host, port);
     const link = `http://127.0.0.1:${listener.port}/#token=${token}`;
     const interrupted = Promise.withResolvers<unknown>();
@@ -54,7 +51,10 @@ export function serveConsole(
     if (opensBrowser) openBrowser(link, path);
     await interrupted.promise;
     return exitStatus.done;
-  });
+  };
+  return withClient({ ...context, openClient }, settings, (client) =>
+    inTemporaryDirectory((path) => serve(client as KVClient, path), "kvraft-console-"),
+  );
 }
 
 /** Rejects if no server answers, or if the login is refused. It needs no quorum. */

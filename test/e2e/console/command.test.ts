@@ -117,6 +117,43 @@ describe.skipIf(chromiumPath === null)("kvraft console", () => {
     await page.locator("header").filter({ hasText: "shop" }).waitFor();
   });
 
+  test("does not change the password of its own login, and stops asking when that is changed elsewhere", async () => {
+    const KVRAFT_URL = (await cluster.cli(["user", "add", "ann", "--url", patiently])).stdout.trim();
+    await cluster.cli(["user", "grant", "ann", "admin", patiently]);
+    const own = await startConsole([], { KVRAFT_URL });
+    const password = "a new long password";
+    const present = /:([^:@]+)@/.exec(KVRAFT_URL)[1];
+    const put = (path: string, body: object) =>
+      fetch(`${own.origin}/v1/${path}/password`, {
+        method: "PUT",
+        body: JSON.stringify(body),
+        headers: { Authorization: `Bearer ${own.token}`, "Content-Type": "application/json" },
+      });
+    for (const response of [await put("auth", { present, password }), await put("users/ann", { password })])
+      expect([response.status, await response.text()]).toEqual([
+        400,
+        expect.stringContaining("kvraft user password"),
+      ]);
+    await cluster.cli(["user", "add", "bob", "--no-password", patiently]);
+    expect((await put("users/bob", { password })).status).toBe(200);
+    await using tab = await open(own);
+    await tab.see("ann", "header");
+    await tab.go("#users");
+    await tab.see("bob");
+    expect(await tab.button("Change my password").count()).toBe(0);
+    await cluster.cli(["user", "password", "ann", "--no-password", patiently]);
+    await tab.see(/The login has ended.*start kvraft console again/);
+    expect(await tab.textsOf("nav")).toEqual([]);
+  });
+
+  test("leaves no temporary directory when its terminal closes", async () => {
+    const own = await startConsole([], { KVRAFT_URL: shopUrl });
+    expect(readdirSync(own.cwd)).toHaveLength(1);
+    own.child.kill("SIGHUP");
+    await own.child.exited;
+    expect(readdirSync(own.cwd)).toEqual([]);
+  });
+
   test("keeps a watch through a failover, and reads stale data without a quorum", async () => {
     await using tab = await open(site);
     await tab.go("#watch?prefix=live/");

@@ -82,8 +82,13 @@ export const userRoutes: readonly Route[] = [
       summary: "Replace a password",
       body: "Password",
     },
-    async (call) =>
-      call.client.users.setPassword(call.given.user!, (await bodyOf(call, schemas.Password)).password),
+    async (call) => {
+      const { host, client, given } = call;
+      const { password } = await bodyOf(call, schemas.Password);
+      if (host.server === undefined && (await client.auth.status()).user === given.user)
+        throw ownLoginOfCommand();
+      await client.users.setPassword(given.user!, password);
+    },
   ),
   change(
     {
@@ -94,6 +99,7 @@ export const userRoutes: readonly Route[] = [
       body: "OwnPassword",
     },
     async (call) => {
+      if (call.host.server === undefined) throw ownLoginOfCommand();
       const { present, password } = await bodyOf(call, schemas.OwnPassword);
       await call.client.users.changeOwnPassword(present, password);
     },
@@ -145,6 +151,15 @@ export const userRoutes: readonly Route[] = [
     ),
   ]),
 ];
+
+function ownLoginOfCommand(): HttpError {
+  return new HttpError(
+    400,
+    "BadRequest",
+    'Cannot change the password: kvraft console would lose its own login. Use "kvraft user password", ' +
+      "and then start kvraft console with the new password",
+  );
+}
 
 /** Makes a route that changes users or roles. The client library's TypeError for invalid input becomes status 400. */
 function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall) => Promise<void>): Route {
