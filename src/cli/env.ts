@@ -1,5 +1,15 @@
-import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { resolve } from "node:path";
+import {
+  chmodSync,
+  lstatSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, resolve } from "node:path";
 import { formatAddress } from "../address/address.ts";
 import { pemBlocks } from "../env/crypto/parsed-certificate.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
@@ -31,7 +41,8 @@ export const envCommand = defineCommand({
     "Prints ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_PASSWORD and ETCDCTL_CACERT, as far as the URL has them, and asks no",
     "server. A shell, systemd's EnvironmentFile and docker run --env-file all read these lines. They have the password.",
     "",
-    "The same URL gives the same bytes. An existing FILE is replaced only if it has nothing but other certificates.",
+    "The URL must be that of a secure cluster, whose main port serves etcd's API. The same URL gives the same bytes.",
+    "An existing FILE is replaced only if it has nothing but the URL's CAs and those of other cluster keys.",
   ].join("\n"),
   examples: ["kvraft env --write-ca ca.crt > shop.env", "set -a; . ./shop.env; etcdctl get shop/tea"],
   async run(context, { flags, settings }): Promise<number> {
@@ -41,26 +52,30 @@ export const envCommand = defineCommand({
       throw usageError('KVRAFT_URL is not set; "kvraft user add NAME --url" prints a URL', envCommand);
     const { url, servers } = await resolveEndpoints(context, settings);
     const { login, tls } = url!;
+    if (tls === undefined)
+      throw usageError(
+        "the URL is that of an open cluster, which serves etcd's API only with the setting etcd.listen; " +
+          "put the addresses of that setting into ETCDCTL_ENDPOINTS yourself",
+        envCommand,
+      );
     const given = flags.get("write-ca")?.toString();
-    if (tls?.ca !== undefined && given === undefined)
+    if (tls.ca !== undefined && given === undefined)
       throw usageError(
         "the URL has a CA, which etcd's clients read from a file; add --write-ca FILE",
         envCommand,
       );
-    if (tls?.ca === undefined && given !== undefined)
+    if (tls.ca === undefined && given !== undefined)
       throw usageError("the URL has no CA; leave out --write-ca", envCommand);
     const caPath = given && resolve(given);
     const variables = {
-      ETCDCTL_ENDPOINTS: servers
-        .map((server) => `http${tls ? "s" : ""}://${formatAddress(server)}`)
-        .join(","),
+      ETCDCTL_ENDPOINTS: servers.map((server) => `https://${formatAddress(server)}`).join(","),
       ...(login && { ETCDCTL_USER: login.user, ETCDCTL_PASSWORD: login.password }),
       ...(caPath && { ETCDCTL_CACERT: caPath }),
     };
     const text =
       settings.format === "json" ? jsonLine(variables) : Object.entries(variables).map(lineOf).join("");
     if (login !== undefined) keepOutputPrivate(context, "the login");
-    if (caPath) writeCa(caPath, tls!.ca!);
+    if (caPath) writeCa(caPath, tls.ca!);
     context.stdout.write(text);
     return exitStatus.done;
   },
@@ -77,22 +92,35 @@ function lineOf([name, value]: [string, string]): string {
 
 /** Leaves a file with the same content untouched, and never shows a running application half a file. */
 function writeCa(path: string, ca: string): void {
-  const part = `${path}.part${process.pid}`;
+  let part: string | undefined;
   try {
     const found = statSync(path, { throwIfNoEntry: false });
     const old = found?.isFile() && found.size <= caBytesMax ? readFileSync(path, "utf8") : undefined;
     if (old === ca) return;
-    if (found !== undefined && !hasOnlyCertificates(old))
-      throw new Error("it exists, and is no file of certificates; choose another name");
+    if (found !== undefined && (old === undefined || !isReplaceable(old, ca)))
+      throw new Error("it exists, and has content other than the CAs of cluster keys; choose another name");
+    const target = targetOf(path);
+    part = `${target}.part${process.pid}`;
     writeFileSync(part, ca, { flush: true });
-    renameSync(part, path);
+    if (found !== undefined) chmodSync(part, found.mode);
+    renameSync(part, target);
   } catch (error) {
-    rmSync(part, { force: true });
+    if (part !== undefined) rmSync(part, { force: true });
     throw new KvraftError("IO_ERROR", `Cannot write the CA to ${JSON.stringify(path)}: ${messageOf(error)}`);
   }
 }
 
-function hasOnlyCertificates(text: string | undefined): boolean {
-  const rest = text && pemBlocks(text, "CERTIFICATE").reduce((left, block) => left.replace(block, ""), text);
-  return rest?.trim() === "";
+/** Follows symbolic links, also to a file that does not exist yet. */
+function targetOf(path: string): string {
+  if (!lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) return path;
+  return targetOf(resolve(realpathSync(dirname(path)), readlinkSync(path)));
+}
+
+/** Nothing is lost if each certificate stays, or can be exported again with its cluster key. */
+function isReplaceable(old: string, ca: string): boolean {
+  const { isDerivedCa } =
+    require("../env/crypto/derived-ca.ts") as typeof import("../env/crypto/derived-ca.ts");
+  const blocks = pemBlocks(old, "CERTIFICATE");
+  const rest = blocks.reduce((left, block) => left.replace(block, ""), old);
+  return rest.trim() === "" && blocks.every((block) => ca.includes(block) || isDerivedCa(block));
 }

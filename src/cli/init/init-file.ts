@@ -46,9 +46,12 @@ export function configurationOf(answers: Answers): string {
       },
     ),
     backupTo &&
-      part("Where one of the servers saves a backup each hour. The same on each server.", {
-        backup: { to: backupTo },
-      }),
+      part(
+        "Where one of the servers saves a backup each hour. The same on each server, and all must share a directory.",
+        {
+          backup: { to: backupTo },
+        },
+      ),
     http !== "off" &&
       part("The web console, /metrics, /readyz and the JSON API.", { http: { listen: formatAddress(http) } }),
     etcd &&

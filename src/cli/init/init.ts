@@ -76,7 +76,7 @@ export const initCommand = defineCommand({
     {
       name: "backup-to",
       value: "DIR|s3://BUCKET/PREFIX",
-      summary: "make a backup there each hour (default: no backups)",
+      summary: "make a backup there each hour; all servers must share a directory (default: no backups)",
     },
     { name: "rejoin", summary: "let the server repair a lost or corrupt data directory by itself" },
     {
@@ -114,6 +114,15 @@ export const initCommand = defineCommand({
     );
     const stderr = stderrFor(call.settings.format, context.stderr);
     for (const warning of warnings) stderr.write(`kvraft: warning: ${warning}\n`);
+    const { backupTo, servers } = answers;
+    if (
+      backupTo !== undefined &&
+      !hasScheme(backupTo) &&
+      !servers.every(({ host }) => host === servers[0]!.host)
+    )
+      stderr.write(
+        `kvraft: Any of the servers may save a backup, so all machines must mount one shared file system at ${backupTo}.\n`,
+      );
     if (answers.clusterKey !== undefined && !call.flags.has("cluster-key")) {
       await writeNewFile(answers.clusterKey, newClusterKey(), 0o600);
       stderr.write(
@@ -264,6 +273,7 @@ function nextSteps(path: string, answers: Answers): string {
       `  Store a value:      kvraft put greeting hello${flag}`,
       `  Read it:            kvraft get greeting${flag}`,
       `  Open the REPL:      kvraft repl${flag}`,
+      `  Open the console:   kvraft console${flag}`,
       access,
       "",
     ].join("\n");
@@ -272,6 +282,7 @@ function nextSteps(path: string, answers: Answers): string {
     `  Start this server:  kvraft server ${shellPath(path)}`,
     ...(rejoin ? [`  Form it, once:      kvraft form ${endpoints}`] : []),
     `  See the cluster:    kvraft status ${endpoints}`,
+    `  Open the console:   kvraft console ${endpoints}`,
     access,
     "",
   ].join("\n");

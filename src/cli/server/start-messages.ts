@@ -33,18 +33,18 @@ function readyLine(server: KVServer, config: ServerConfig, path: string | undefi
   const { address, dataDir } = server;
   const own = formatAddress(certifiedAddress(server, address, listen ?? address) ?? address);
   const file = path === undefined ? [] : ["-c", shellPath(resolve(path))];
-  const connect = secure
-    ? ["kvraft repl", ...file]
+  const flags = secure
+    ? file
     : [
-        `kvraft repl -e ${shellWord(address.clientAddress ?? own)}`,
+        `-e ${shellWord(address.clientAddress ?? own)}`,
         ...(tls ? ["--cacert CA_FILE"] : []),
         ...(tls?.clientAuth === "required" ? ["--cert CERT_FILE --key KEY_FILE"] : []),
       ];
   return [
     `ready: data in ${JSON.stringify(resolve(dataDir))}`,
     ...(http ? [consoleText(server, http.listen, server.security.httpTls !== undefined)] : []),
-    ...(secure ? [`console with the key: ${["kvraft console", ...file].join(" ")}`] : []),
-    `connect with: ${connect.join(" ")}`,
+    `console with${secure ? " the key" : ""}: ${["kvraft console", ...flags].join(" ")}`,
+    `connect with: ${["kvraft repl", ...flags].join(" ")}`,
   ].join(", ");
 }
 

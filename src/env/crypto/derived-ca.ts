@@ -19,6 +19,7 @@ import {
 import { AsnConvert, OctetString } from "@peculiar/asn1-schema";
 import * as asn1 from "@peculiar/asn1-x509";
 import { isIp, withoutFinalDot } from "../../address/address.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import type { HmacKey } from "./hmac-key.ts";
 import { certifiedIp } from "./parsed-certificate.ts";
 
@@ -46,7 +47,7 @@ export class DerivedCa {
   constructor(clusterKey: HmacKey) {
     this.#key = privateKeyOf(clusterKey);
     this.#keyId = keyIdOf(createPublicKey(this.#key));
-    this.#name = `kvraft ${this.#keyId.toString("hex", 0, 6)}`;
+    this.#name = caNameOf(this.#keyId);
     this.cert = this.#certifyItself(this.#randomSigner);
   }
 
@@ -120,6 +121,16 @@ export class DerivedCa {
     });
     return new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString();
   }
+}
+
+/** Whether the PEM text is the certificate of the CA of any cluster key. Such a CA is named after its public key. */
+export function isDerivedCa(cert: string): boolean {
+  const parsed = orUndefined(() => new X509Certificate(cert));
+  return parsed !== undefined && parsed.subject === `CN=${caNameOf(keyIdOf(parsed.publicKey))}`;
+}
+
+function caNameOf(keyId: Buffer): string {
+  return `kvraft ${keyId.toString("hex", 0, 6)}`;
 }
 
 /** The extra bytes make the bias of the remainder negligible (FIPS 186-5, A.2.1). Every URL relies on this derivation. */

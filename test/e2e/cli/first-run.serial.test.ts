@@ -46,6 +46,7 @@ test("the printed commands lead from no arguments to a value that survives a res
   const log = await user.start(printed(steps, "Start this server"));
   expect(log).toContain("created a new, empty database");
   expect(log).toContain(`ready: data in "${user.directory}/data/server1", console at http://127.0.0.1:8001`);
+  expect(printed(log, "console with")).toStartWith("kvraft console -e 127.0.0.1:5001, ");
   expect(await user.run(printed(steps, "Store a value"))).toBe("OK\n");
   await user.stop();
   const failure = await user.run(`${printed(steps, "Read it")} --timeout 300ms; echo $?`);

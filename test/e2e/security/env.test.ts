@@ -1,8 +1,11 @@
 // Goal: what a deployment takes from a secure cluster (the URL, the CA and etcdctl's variables) is usable and repeatable.
 import { afterAll, expect, test } from "bun:test";
-import { X509Certificate } from "node:crypto";
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { randomBytes, X509Certificate } from "node:crypto";
+import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { rootCertificates } from "node:tls";
+import { DerivedCa } from "../../../src/env/crypto/derived-ca.ts";
+import { HmacKey } from "../../../src/env/crypto/hmac-key.ts";
 import { binary } from "../../support/processes/binary.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
@@ -49,18 +52,36 @@ test("env prints etcdctl's variables, and leaves an unchanged CA untouched", asy
   writeFileSync(path, ca + ca);
   await run();
   expect(readFileSync(path, "utf8")).toBe(ca);
-  expect((await kvraft("env", { KVRAFT_URL: "kvraft://db1" })).stdout).toBe(
-    "ETCDCTL_ENDPOINTS=http://db1:5001\n",
+  expect((await kvraft("env", { KVRAFT_URL: "kvrafts://db1" })).stdout).toBe(
+    "ETCDCTL_ENDPOINTS=https://db1:5001\n",
   );
+});
+
+test("env writes through a link, follows a rotation of the key, and keeps the certificates of others", async () => {
+  const path = join(cwd, "target.crt");
+  const run = () => kvraft("env --write-ca link.crt", { KVRAFT_URL: url });
+  symlinkSync("target.crt", join(cwd, "link.crt"));
+  await run();
+  expect(readFileSync(path, "utf8")).toBe(ca);
+  writeFileSync(path, new DerivedCa(new HmacKey(randomBytes(32))).exportCert());
+  await run();
+  expect(readFileSync(path, "utf8")).toBe(ca);
+  await kvraft("cert ca");
+  for (const foreign of [rootCertificates[0], readFileSync(join(cwd, "certs/ca.crt"), "utf8")]) {
+    writeFileSync(path, ca + foreign);
+    expect(await run()).toMatchObject({ stdout: "", stderr: expect.stringContaining("choose another name") });
+    expect(readFileSync(path, "utf8")).toBe(ca + foreign);
+  }
 });
 
 test.each([
   ["env --write-ca new.crt", undefined, "KVRAFT_URL is not set"],
+  ["env", "kvraft://shop:s3cret@db1", "only with the setting etcd.listen"],
   ["env", url, "add --write-ca FILE"],
   ["env --write-ca new.crt", "kvrafts://shop:s3cret@db1", "the URL has no CA"],
   ["env --write-ca new.crt -c kvraft.yml", url, "only from KVRAFT_URL"],
-  ["env --write-ca cluster.key", url, "is no file of certificates"],
-  ["env --write-ca .", url, "is no file of certificates"],
+  ["env --write-ca cluster.key", url, "has content other than the CAs"],
+  ["env --write-ca .", url, "has content other than the CAs"],
   ...[..." $\"'\\`#;&~\n"].map((character) => [
     "env --write-ca new.crt",
     url.replace("s3cret", `s3cret${encodeURIComponent(character)}`),
@@ -96,4 +117,21 @@ test("init writes where the backups go", async () => {
     true,
     false,
   ]);
+});
+
+test("init says that several machines must share the directory of their backups", async () => {
+  const noteOf = async (servers: string, to: string) =>
+    (await kvraft(`init - --insecure --servers ${servers} --backup-to ${to}`)).stderr;
+  expect(await noteOf("192.0.2.1,192.0.2.2,192.0.2.3", "backups")).toContain(
+    `one shared file system at ${join(cwd, "backups")}`,
+  );
+  expect(await noteOf("192.0.2.1,192.0.2.2,192.0.2.3", "s3://bucket/kvraft")).not.toContain("shared");
+  expect(await noteOf("192.0.2.1", "backups")).not.toContain("shared");
+});
+
+test("init of an open cluster names the console", async () => {
+  expect((await kvraft("init one.yml")).stdout).toContain("kvraft console\n");
+  expect(
+    (await kvraft("init three.yml --insecure --servers 192.0.2.1,192.0.2.2,192.0.2.3")).stdout,
+  ).toContain("kvraft console -e 192.0.2.1:5001,192.0.2.2:5001,192.0.2.3:5001\n");
 });
