@@ -33,7 +33,7 @@ describe.skipIf(!canMakeMachines)("a cluster from init", () => {
     );
 
     const url = (await db1.run("kvraft user add shop --prefix shop/ --url")).trim();
-    expect(url).toMatch(/^kvrafts:\/\/shop:\w{24}@db1:5001,db2:5001,db3:5001\?ca=[\w-]{400,560}$/);
+    expect(url).toMatch(/^kvrafts:\/\/shop:\w{24}@db1,db2,db3\?ca=[\w-]{400,560}$/);
     await stranger.run(`export KVRAFT_URL='${url}'; kvraft cert export > ca.crt`);
     expect(await stranger.run("kvraft put shop/a 1; kvraft get shop/a")).toBe("OK\n1\n");
     for (const command of ["get secret", "snapshot save all.kvraft", "user list", "member remove db3:5001"])
