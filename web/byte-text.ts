@@ -69,6 +69,19 @@ export function unescaped(text: string): Bytes {
   );
 }
 
+/** Returns a key as a field shows it in which each character stands for itself. Only a key that is no such text stays escaped. */
+export function typedFormOf(key: string): string {
+  const text = textOf(unescaped(key));
+  return text === undefined || /\p{C}/u.test(text) ? key : text;
+}
+
+/** Returns the key that a user has typed into a field which began with the typed form of `proposal`. */
+export function keyOfTyped(text: string, proposal: string): string {
+  const start = typedFormOf(proposal);
+  if (!text.startsWith(start)) return escaped(utf8(text));
+  return escaped(Uint8Array.of(...unescaped(proposal), ...utf8(text.slice(start.length))));
+}
+
 /** Reads a field of the JSON API, which is either text (`key`) or base64 (`keyBase64`). */
 export function bytesIn(record: object, field: string): Bytes | undefined {
   const { [field]: text, [`${field}Base64`]: base64 } = record as Record<string, string | undefined>;

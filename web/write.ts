@@ -12,7 +12,7 @@ import { hexOf } from "./byte-text.ts";
 
 const idempotencyLevel = 9;
 const repeatEveryMs = 1_000;
-const repeatingMsMax = 30_000;
+const writeMsMax = answerMsMax + 30_000;
 const conflictStatuses = [404, 409, 412];
 /** With these statuses, kvraft also answers for the earlier attempts. Other refusals concern only the last one. */
 const finalStatuses = [400, 413, ...conflictStatuses];
@@ -53,6 +53,12 @@ function mayBeApplied(error: unknown): error is ApiError {
 
 /** A proxy that sends its own page, such as its login form, waits for the user. */
 const isWorthRepeating = (error: ApiError): boolean => isOutage(error) && error.status !== 200;
+
+/** The monotonic clock can stop while a laptop sleeps, and the cluster forgets an idempotency key meanwhile. */
+function timeLimit(ms: number): () => boolean {
+  const [monotonicEndMs, wallEndMs] = [performance.now() + ms, Date.now() + ms];
+  return () => performance.now() < monotonicEndMs && Date.now() < wallEndMs;
+}
 
 /** The action on whose behalf a write is sent. */
 export interface Caller {
@@ -105,6 +111,8 @@ export async function write(
   const key = hexOf(crypto.getRandomValues(new Uint8Array(16)));
   const keyed = { ...options, headers: { ...options.headers, "Idempotency-Key": key } };
   const token = tokenOfTab();
+  // The sleep may begin during the first attempt.
+  const isInTime = timeLimit(writeMsMax);
   let error: ApiError;
   try {
     return await attempt(caller, method, path, keyed);
@@ -113,14 +121,11 @@ export async function write(
     error = first;
   }
   const { signal } = caller;
-  for (
-    const endMs = performance.now() + repeatingMsMax;
-    isWorthRepeating(error) && performance.now() < endMs && !signal.aborted;
-  ) {
+  while (isWorthRepeating(error) && !signal.aborted) {
     caller.repeating(error);
     await new Promise((resolve) => setTimeout(resolve, repeatEveryMs));
     // A key belongs to its user, so another user's repeat would be a second write.
-    if (signal.aborted || tokenOfTab() !== token) break;
+    if (signal.aborted || tokenOfTab() !== token || !isInTime()) break;
     try {
       return await request(method, path, {
         ...keyed,

@@ -92,16 +92,30 @@ export function exactFiles(refuse: (error: Error) => void): Extension {
   });
 }
 
+let copiedLine: string | undefined;
+
+/**
+ * Without a selection, CodeMirror copies the cursor's line, and pastes it with a line feed, so the copy needs its carriage
+ * return. Over a selection, it pastes no line feed.
+ */
+const wholeLineCopies = [
+  EditorView.clipboardOutputFilter.of((text, state) => {
+    const isCrlfLine = state.selection.main.empty && hasCrlf(state);
+    copiedLine = isCrlfLine ? text.replace(/\r?$/, "\r") : undefined;
+    return copiedLine ?? text;
+  }),
+  EditorView.clipboardInputFilter.of((text, state) =>
+    text === copiedLine && !state.selection.main.empty ? text.slice(0, -1) : text,
+  ),
+];
+
 export const exactText: Extension = [
   // A carriage return is then a character of its line, so a text can have both kinds of line ends.
   EditorState.lineSeparator.of("\n"),
   EditorView.atomicRanges.of(({ state }) =>
     Decoration.set(crlfsAround(state).map((at) => Decoration.mark({}).range(at, at + 2))),
   ),
-  // Without a selection, CodeMirror copies the cursor's line, and pastes it with a line feed.
-  EditorView.clipboardOutputFilter.of((text, state) =>
-    state.selection.main.empty && hasCrlf(state) && !text.endsWith("\r") ? `${text}\r` : text,
-  ),
+  wholeLineCopies,
   // The last filter runs first.
   cursorFilter,
   lineEndFilter,

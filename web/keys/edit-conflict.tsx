@@ -25,11 +25,10 @@ interface ConflictProps {
   readonly name: string;
   readonly conflict: Conflict;
   readonly draft: Draft | undefined;
-  readonly ttl: string;
 }
 
 /** Shows what "Overwrite" would change. The lines follow the draft, so that the user can merge by hand. */
-export function ConflictView({ name, conflict, draft, ttl }: ConflictProps) {
+export function ConflictView({ name, conflict, draft }: ConflictProps) {
   const { stored, isRepeated } = conflict;
   const note = useRef<HTMLParagraphElement>(null);
   // The focus scrolls the note into view, and leaves the button that a second Enter would press.
@@ -60,11 +59,6 @@ export function ConflictView({ name, conflict, draft, ttl }: ConflictProps) {
             </>
           )}
         </div>
-      )}
-      {stored?.expires && ttl.trim() === "" && (
-        <p class="note warn">
-          The key has a TTL, which Overwrite removes. To keep it, enter keep as the TTL.
-        </p>
       )}
     </section>
   );

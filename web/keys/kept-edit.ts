@@ -6,8 +6,11 @@ import type { Draft } from "./draft-field.tsx";
 import type { Version } from "./key-calls.ts";
 
 export interface Edit {
-  /** The key, or the proposal for a new one. */
   readonly key: string;
+  /** The key with which the edit began, which for a new key is the prefix of the page. */
+  readonly proposal: string;
+  /** The text in the field of a new key. */
+  readonly typedKey: string;
   /** The version with which the edit began. Null for a new key. */
   readonly version: Version | null;
   /** Undefined if the value is too large to edit. */

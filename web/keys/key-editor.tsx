@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { hasStatus } from "../api.ts";
-import { type Bytes, hexOf, plainTextOf, textOf, utf8 } from "../byte-text.ts";
+import { type Bytes, hexOf, keyOfTyped, plainTextOf, textOf, typedFormOf, utf8 } from "../byte-text.ts";
 import type { Format } from "../editor/main.ts";
 import { Button, Dialog, Field, Form, Repeating } from "../parts/controls.tsx";
 import { Answer, Problem } from "../parts/layout.tsx";
@@ -12,6 +12,7 @@ import { bytesOf, type Draft, DraftField } from "./draft-field.tsx";
 import { type Conflict, ConflictView } from "./edit-conflict.tsx";
 import { type Edit, keepEdit, keptEdit } from "./kept-edit.ts";
 import { getKey, keptTtl, putKey, type Version } from "./key-calls.ts";
+import { type LeaseChoice, LifetimeChanges } from "./lifetime-changes.tsx";
 import { type EditorScript, loadEditor } from "./load-editor.ts";
 
 /** The checks of a larger value would freeze the page. The user can still change its time to live. */
@@ -24,7 +25,15 @@ function draftOf(value = utf8("")): Draft | undefined {
 }
 
 export function beginEdit(key: string, version: Version | null): void {
-  keepEdit({ key, version, draft: draftOf(version?.value), ttl: keptTtl(version), isChanged: false });
+  keepEdit({
+    key,
+    proposal: key,
+    typedKey: typedFormOf(key),
+    version,
+    draft: draftOf(version?.value),
+    ttl: keptTtl(version),
+    isChanged: false,
+  });
 }
 
 const close = (): void => keepEdit(undefined);
@@ -55,6 +64,13 @@ function showNewKey(key: string): void {
   location.assign(linkTo("keys", { prefix: (page === "keys" && query.get("prefix")) || undefined, key }));
 }
 
+/** Enter in the name of a new key would save it before it has a value. */
+function moveToValue(event: KeyboardEvent): void {
+  if (event.key !== "Enter" || event.ctrlKey || event.metaKey || event.isComposing) return;
+  event.preventDefault();
+  document.querySelector("dialog .editor")!.shadowRoot!.querySelector<HTMLElement>(".cm-content")!.focus();
+}
+
 function storedFormat(script: EditorScript, version: Version | null): Format | undefined {
   const text = version && version.value.length <= editedBytesMax && textOf(version.value);
   return text ? script.formatOf(text) : undefined;
@@ -72,11 +88,12 @@ function warningOf(script: EditorScript, format: Format | undefined, value: Byte
  * warns before a broken value replaces valid JSON or YAML.
  */
 function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
-  const { key, version, draft, ttl } = edit;
+  const { key, proposal, typedKey, version, draft, ttl } = edit;
   const isMounted = useIsMounted();
   const [savedAt, setSavedAt] = useState<number>();
   const [conflict, setConflict] = useState<Conflict>();
   const [warned, setWarned] = useState<{ draft: Draft; warning: string }>();
+  const [leaseChoice, chooseLease] = useState<LeaseChoice>();
   const overwriting = useAction();
   const seen = conflict ? conflict.stored : version;
   const format = useMemo(() => storedFormat(script, seen), [seen]);
@@ -102,11 +119,15 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
   const save = async (caller: Caller): Promise<void> => {
     if (ttl.trim() === "keep" && version?.expires && !seen?.expires)
       throw new Error("The key has no TTL to keep any more. Enter a new one, or empty the field.");
+    const hasNewLease = seen?.lease !== undefined && seen.lease !== version?.lease;
+    if (hasNewLease && leaseChoice === undefined)
+      throw new Error("Choose whether the key keeps its new lease. Nothing was written.");
+    const lease = hasNewLease && leaseChoice === "No lease" ? undefined : seen?.lease;
     const value = draft ? bytesOf(draft) : (seen ?? version!).value;
     const newWarning = draft && !warning && warningOf(script, format, value);
     if (newWarning) return setWarned({ draft, warning: newWarning });
     try {
-      const revision = await putKey(caller, key, seen, value, ttl.trim());
+      const revision = await putKey(caller, key, seen && { ...seen, lease }, value, ttl.trim());
       if (isMounted()) await finish(revision);
     } catch (error) {
       if (!version || !hasStatus(error, 412)) throw error;
@@ -114,6 +135,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
       if (!isMounted()) throw error;
       setConflict({ stored, isRepeated: conflict !== undefined });
       setWarned(undefined);
+      chooseLease(undefined);
     }
   };
   const anyway = warning ? " anyway" : "";
@@ -138,9 +160,12 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
               label="Key"
               name="key"
               class="code"
-              value={key}
+              value={typedKey}
               required
-              onInput={(event) => change({ key: event.currentTarget.value })}
+              onInput={({ currentTarget: { value } }) =>
+                change({ typedKey: value, key: keyOfTyped(value, proposal) })
+              }
+              onKeyDown={moveToValue}
             />
           )}
           {draft ? (
@@ -152,16 +177,19 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
             label="TTL"
             name="ttl"
             value={ttl}
-            placeholder="none, or such as 30s, 10m, 24h"
+            placeholder="empty for none, or such as 30s, 10m, 24h"
             onInput={(event) => change({ ttl: event.currentTarget.value })}
           />
         </div>
-        {conflict && <ConflictView name={key} conflict={conflict} draft={draft} ttl={ttl} />}
+        {conflict && <ConflictView name={key} conflict={conflict} draft={draft} />}
       </div>
-      {version?.lease && !seen?.lease && (
-        <Answer
-          tone="warn"
-          text="The key has lost its lease. If you overwrite it, no lease will delete it."
+      {conflict && version && (
+        <LifetimeChanges
+          before={version}
+          stored={conflict.stored}
+          ttl={ttl.trim()}
+          chosen={leaseChoice}
+          choose={chooseLease}
         />
       )}
       {savedAt && (

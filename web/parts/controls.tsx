@@ -43,7 +43,10 @@ export function Select({
       {label}
       <select name={name} required>
         {["", ...options].map((option) => (
-          <option key={option}>{option}</option>
+          // A browser collapses the ordinary spaces in the text of an option.
+          <option key={option} value={option}>
+            {option.replaceAll(" ", "\u00a0")}
+          </option>
         ))}
       </select>
     </label>
@@ -53,7 +56,7 @@ export function Select({
 export function Choice<Option extends string>(props: {
   label: string;
   options: readonly Option[];
-  chosen: Option;
+  chosen: Option | undefined;
   choose: (option: Option) => void;
 }) {
   return (

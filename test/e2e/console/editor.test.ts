@@ -75,12 +75,50 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
     ["the mark before deleted spaces", `${bom}  c`, ["End", "ArrowLeft", "Control+Backspace"], `${bom}c`],
     ["no mark in an emptied value", `${bom}a`, ["Control+a", "Delete"], ""],
     ["CRLF behind deleted spaces", "a  \r\nb", ["ArrowRight", "Control+Delete", "x"], "ax\r\nb"],
+    [
+      "no CR of a line pasted over a selection",
+      "a\r\nbc",
+      ["Control+c", "ArrowDown", "Shift+ArrowRight", "Control+v"],
+      "a\r\nac",
+    ],
     ["CRLF for a copy of the last line", "a\r\nb", ["ArrowDown", "Control+c", "Control+v"], "a\r\nb\r\nb"],
   ])("typing keeps %s", async (_, stored, keys, wanted) => {
     await using tab = await site.edit("typed", stored);
     await press(tab.page, ...keys);
     await tab.save();
     expect(await site.textOf("typed")).toBe(wanted);
+  });
+
+  test("a new key has the typed name, and Enter there moves to its value", async () => {
+    await using tab = await site.open("#keys");
+    await tab.click("New key");
+    await tab.page.fill("[name=key]", "C:\\tools\\x64\\\\bin");
+    await press(tab.page, "Enter", "v");
+    await tab.save();
+    expect(await site.client.get("C:\\tools\\x64\\\\bin")).toBe("v");
+  });
+
+  test.each(["Keep the lease", "No lease"])("a conflict asks about a new lease: %s", async (choice) => {
+    await using tab = await site.edit("leased", "");
+    const lease = await site.client.leases.grant({ ttlMs: 600_000 });
+    await site.client.put("leased", "theirs", { lease });
+    await press(tab.page, "x", "Control+Enter");
+    await tab.click("Overwrite");
+    await tab.see("Choose whether", "dialog");
+    await tab.check("new-lease");
+    for (const name of [choice, "Overwrite"]) await tab.click(name);
+    await tab.page.waitForSelector("dialog", { state: "detached" });
+    const record = await site.client.getRecord("leased");
+    expect([record.valueText, Boolean(record.lease)]).toEqual(["x", choice !== "No lease"]);
+  });
+
+  test("a conflict shows a shorter TTL", async () => {
+    await site.client.put("shortened", "", { ttlMs: 9_000_000 });
+    await using tab = await site.open("#keys?key=shortened");
+    await tab.edit();
+    await site.client.put("shortened", "", { ttlMs: 600_000 });
+    await tab.click("Save");
+    await tab.see("TTL has changed", "dialog");
   });
 
   test("pasted text keeps its line ends, and opens as text again", async () => {

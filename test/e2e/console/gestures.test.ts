@@ -96,6 +96,18 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
     expect(await tab.textsOf("dialog form button")).toEqual(["Cancel"]);
   });
 
+  test("the chosen role is granted, although another differs only in its spaces", async () => {
+    for (const role of ["a  b", "a b"]) await site.client.roles.add(role);
+    await site.client.users.add("spaced", "a long password");
+    await using tab = await site.open("#users");
+    await tab.click("Grant a role to spaced");
+    await tab.page.selectOption("[name=role]", { index: 1 });
+    await tab.click("Grant");
+    await tab.page.waitForSelector("dialog", { state: "detached" });
+    const { users } = await (await fetch(`${site.url}/v1/users`)).json();
+    expect(users.find(({ name }) => name === "spaced").roles).toEqual(["a  b"]);
+  });
+
   describe("a grant", () => {
     async function beginGrant(role: string): Promise<TeamTab> {
       await site.client.roles.add(role);

@@ -115,6 +115,17 @@ describe.skipIf(chromiumPath === null)("a write of the console whose answer is l
     expect([keys.length, (await site.client.getRecord("left/a"))?.modified]).toEqual([attempts, revision]);
   });
 
+  test("is not repeated after a sleep during which the monotonic clock has stood still", async () => {
+    await using tab = await site.edit("slept", "");
+    await spoil(tab, ...Array(100).fill("503"));
+    await tab.click("Save");
+    await tab.see("keeps trying", "[role=alert]");
+    await tab.page.evaluate(
+      "{ const { now } = Date; Date.now = () => now() + 3_600_000; performance.now = () => 0; }",
+    );
+    await tab.see("may have been saved", "[role=alert]");
+  });
+
   test("may have been saved, if it has a password, and is sent once", async () => {
     await using tab = await site.open("#users");
     const keys = await spoil(tab, "502");

@@ -2,9 +2,11 @@ import { expect, test } from "bun:test";
 import {
   escaped,
   indentedJson,
+  keyOfTyped,
   parseHex,
   plainTextOf,
   previewOf,
+  typedFormOf,
   unescaped,
   utf8,
 } from "../../../web/byte-text.ts";
@@ -45,4 +47,12 @@ test("the editor takes a value as text only if it has no control character excep
 test("a preview does not cut a character", () => {
   expect(previewOf({ value: `a${"😀".repeat(50)}` })).toBe(`a${"😀".repeat(29)}…`);
   expect(previewOf({ value: `${"é".repeat(59)}a\r\nb` })).toBe(`${"é".repeat(59)}a…`);
+});
+
+test.each([
+  ["C:\\\\a/", "C:\\a/", "C:\\\\a/\\\\x64"],
+  ["\\xff/", "\\xff/", "\\xff/\\\\x64"],
+])("a new key below %j has the bytes of that prefix, and then what was typed", (prefix, shown, key) => {
+  expect(typedFormOf(prefix)).toBe(shown);
+  expect(keyOfTyped(`${shown}\\x64`, prefix)).toBe(key);
 });
