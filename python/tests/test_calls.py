@@ -1,4 +1,4 @@
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from datetime import UTC, datetime, timedelta
 from itertools import islice
 from subprocess import CalledProcessError
@@ -150,6 +150,27 @@ def test_a_revoked_lock_reports_its_loss(db, server):
     with pytest.raises(kvraft.LockLost), db.lock("shop/l", ttl=3) as lock:
         server.administer("lease", "revoke", next(db.scan(prefix="shop/l/")).lease)
         assert lock.wait_lost(60)
+
+
+def test_a_lock_whose_key_is_deleted_reports_its_loss_at_a_renewal(db):
+    with pytest.raises(kvraft.LockLost), db.lock("shop/l", ttl=3) as lock:
+        db.delete_prefix("shop/l")
+        assert lock.wait_lost(20)
+
+
+def test_a_lock_whose_key_is_deleted_reports_its_loss_at_its_end(db):
+    with pytest.raises(kvraft.LockLost, match="its key is gone"), db.lock("shop/l", ttl=600):
+        db.delete_prefix("shop/l")
+
+
+def test_a_watch_refuses_a_second_reader_and_ends_with_its_client(db):
+    with ThreadPoolExecutor() as pool, db.watch("shop/a") as events:
+        readers = as_completed([pool.submit(next, events) for _ in range(2)], 10)
+        with pytest.raises(RuntimeError, match="at once"):
+            next(readers).result()
+        db.close()
+        with pytest.raises(kvraft.Error, match="the client is closed"):
+            next(readers).result()
 
 
 def test_a_registration_comes_back_after_its_lease_has_ended(db, server):

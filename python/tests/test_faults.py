@@ -1,3 +1,5 @@
+import asyncio
+import contextlib
 import re
 import signal
 import socket
@@ -7,9 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 
 import pytest
-from conftest import Servers, free_port, until
+from conftest import PATIENCE, Servers, free_port, until
 
 import kvraft
+import kvraft.aio
 
 
 def test_no_call_fails_and_no_change_is_missed_when_members_die_or_hang(connect, cluster):
@@ -117,3 +120,104 @@ def test_a_write_whose_answers_are_lost_is_applied_once_or_reported_as_unknown(c
         assert raised.value.outcome == "unknown"
         proxy.losses, db._cluster.timeout = 0, 60
         assert db.increment("n") == 4
+
+
+class Relay:
+    """Passes bytes on to a port, at most `rate` of them in a second, and none while it is frozen."""
+
+    def __init__(self, port):
+        self.port, self.rate, self.is_frozen, self.connections = port, float("inf"), False, 0
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+                self.connections += 1
+
+    def serve(self, client):
+        with (
+            contextlib.suppress(OSError),
+            client,
+            socket.create_connection(("127.0.0.1", self.port)) as server,
+        ):
+            threading.Thread(target=self.pump, args=[server, client], daemon=True).start()
+            self.pump(client, server)
+
+    def pump(self, source, target):
+        with contextlib.suppress(OSError):
+            while received := source.recv(65536):
+                time.sleep(len(received) / self.rate)
+                if not self.is_frozen:
+                    target.sendall(received)
+            target.shutdown(socket.SHUT_RDWR)
+
+
+@pytest.fixture(scope="module")
+def http_port(tmp_path_factory):
+    port = free_port()
+    with Servers(tmp_path_factory.mktemp("open"), 1, secure=False, http=port):
+        with kvraft.connect(f"http://127.0.0.1:{port}", timeout=PATIENCE) as db:
+            db.put("large", bytes(2_000_000))
+        yield port
+
+
+@pytest.fixture
+def relay(http_port):
+    relay = Relay(http_port)
+    with relay.listener:
+        yield relay
+
+
+def test_an_upload_is_not_cut_while_its_bytes_flow(connect, relay):
+    db = connect(f"http://{relay.address}")
+    db.get("a")
+    relay.rate, relay.connections = 700_000, 0
+    db.put("upload", bytes(2_000_000))
+    assert relay.connections == 0
+
+
+def test_the_timeout_ends_a_call_whose_bytes_still_flow(connect, relay):
+    relay.rate = 700_000
+    with pytest.raises(kvraft.Error) as raised:
+        connect(f"http://{relay.address}", timeout=0.5).get("large")
+    assert raised.value.code == "Deadline"
+
+
+async def poll(call, times):
+    for _ in range(times):
+        with contextlib.suppress(TimeoutError):
+            return await asyncio.wait_for(call(), 0.2)
+
+
+@pytest.mark.parametrize("reader", ["get", "watch"])
+def test_a_caller_with_a_short_timeout_leaves_a_silent_member(relay, reader, monkeypatch):
+    monkeypatch.setattr("kvraft._async.watch._SILENCE_MAX", 1)
+
+    async def main():
+        async with kvraft.aio.connect(
+            f"http://{relay.address},127.0.0.1:{relay.port}", timeout=PATIENCE
+        ) as db:
+            async with db.watch(reader) as events:
+                relay.is_frozen = True
+                with kvraft.connect(f"http://127.0.0.1:{relay.port}", timeout=PATIENCE) as direct:
+                    direct.put(reader, "1")
+                assert await poll(lambda: db.get(reader) if reader == "get" else anext(events), 75)
+
+    asyncio.run(main())
+
+
+def test_a_watch_that_is_polled_keeps_its_connection(relay):
+    async def main():
+        async with (
+            kvraft.aio.connect(f"http://{relay.address}", timeout=PATIENCE) as db,
+            db.watch("quiet") as events,
+        ):
+            connection = events._connection
+            await poll(lambda: anext(events), 2)
+            assert events._connection is connection
+
+    asyncio.run(main())

@@ -94,5 +94,60 @@ def test_a_client_for_asyncio_serves_one_loop_after_another(run):
         import kvraft.aio
         db = kvraft.aio.connect(timeout=60)
         print([asyncio.run(db.increment("shop/n")) for _ in range(2)])
+        db.close()
     """
-    assert run(program) == "[1, 2]\n"
+    assert run(program, "-Werror") == "[1, 2]\n"
+
+
+def test_a_child_of_a_fork_cannot_take_the_events_of_its_parent(run):
+    program = """
+        db = kvraft.connect(timeout=60)
+        with db.watch("shop/a") as events:
+            if os.fork() == 0:
+                try:
+                    db.put("shop/a", "1")
+                    next(events)
+                except RuntimeError:
+                    print("refused", flush=True)
+                os._exit(0)
+            os.wait()
+            db.put("shop/a", "2")
+            print(next(events).record.text)
+    """
+    assert run(program) == "refused\n1\n"
+
+
+def test_a_holder_that_is_cancelled_again_and_again_releases_its_lock(run):
+    program = """
+        import kvraft.aio
+        async def hold(held):
+            async with kvraft.aio.connect(timeout=60) as db, db.lock("shop/l", ttl=600):
+                held.set()
+                await asyncio.Event().wait()
+        async def main():
+            held = asyncio.Event()
+            task = asyncio.create_task(hold(held))
+            await held.wait()
+            while task.cancel():
+                await asyncio.sleep(0)
+            print(task.cancelled())
+        asyncio.run(main())
+        print(list(kvraft.connect(timeout=60).scan(prefix="shop/l/")))
+    """
+    assert run(program, "-Werror") == "True\n[]\n"
+
+
+def test_the_first_tasks_of_a_client_share_one_login(run):
+    program = """
+        import kvraft.aio
+        from kvraft._async import cluster
+        cluster.FIRST_ATTEMPT, paths, ask = 60, [], cluster.Cluster._ask
+        cluster.Cluster._ask = lambda *given: paths.append(given[3]) or ask(*given)
+        async def main():
+            db = kvraft.aio.connect(timeout=60)
+            get = lambda: db._cluster.call(cluster.Request("GET", "/v1/members", patience=60))
+            await asyncio.gather(*[get() for _ in range(8)])
+        asyncio.run(main())
+        print(paths.count("/v1/login"))
+    """
+    assert run(program) == "1\n"

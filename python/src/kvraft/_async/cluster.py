@@ -1,12 +1,14 @@
 """Sends each request to a member that answers: the login, the failover and the repeats."""
 
+import math
 import os
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from weakref import WeakSet
 
 from .._errors import Error
-from .._http import NOT_HTTP, NoAnswer, NotSent, Response, TimedOut, Unusable, now
+from .._http import NOT_HTTP, Limits, NoAnswer, NotSent, Response, TimedOut, Unusable, now
 from .._session import Session
 from .._url import Server, Url, parse_server
 from .._values import Query, json_bytes
@@ -57,13 +59,18 @@ class Cluster:
         self._tls = url.tls_context()
         self._servers = url.servers
         self._current = url.servers[0]
+        self._unanswered_since = math.inf
+        """The start of the first attempt that was abandoned since the current member's last answer."""
         self._members_at = -float("inf")
         self._id: str | None = None
         self._token: str | None = None
+        self._login_until = 0.0
+        """While a login is under way, the time until which other calls wait for its token."""
         self._lease_clock = (0, now())
         self._pid = os.getpid()
         # Threads share this list through its atomic operations alone. A lock could be held at a fork.
         self._idle: list[Connection] = []
+        self._streams: WeakSet[Connection] = WeakSet()
 
     def __repr__(self) -> str:
         return ",".join(map(str, self._url.servers))
@@ -73,6 +80,8 @@ class Cluster:
         idle, self._idle = self._idle, []
         for connection in idle:
             connection.close()
+        for connection in self._streams:
+            connection.interrupt()
 
     async def call(self, request: Request, timeout: float | None = None) -> Response:
         response, connection = await self.open(request, timeout)
@@ -92,7 +101,7 @@ class Cluster:
                 except (NoAnswer, _Repeat) as failure:
                     failures[server] = failure
                     if not (request.waits and call.silent):
-                        self._leave(server)
+                        self.leave(server)
                 if all(isinstance(failures.get(each), Unusable) for each in self._servers):
                     break
                 attempts += 1
@@ -113,11 +122,12 @@ class Cluster:
     async def _attempt(self, call: _Call, server: Server, rounds: int) -> tuple[Response, Connection]:
         request, earlier, call.silent = call.request, call.silent, None
         patience = request.patience * (1 if request.waits else 2 ** min(rounds, 4))
-        timeout = max(0.001, min(patience, call.deadline - now()))
-        connection = self._take(server)
+        connection, started_at = self._take(server), now()
         try:
-            await self._prepare(connection, min(timeout, FIRST_ATTEMPT * 2 ** min(rounds, 4)))
-            response = await self._send(call, connection, timeout)
+            await self._prepare(
+                connection, Limits(min(patience, FIRST_ATTEMPT * 2 ** min(rounds, 4)), call.deadline)
+            )
+            response = await self._send(call, connection, Limits(patience, call.deadline))
         except NoAnswer as failure:
             if request.waits and isinstance(failure, TimedOut):
                 call.silent = connection
@@ -131,22 +141,36 @@ class Cluster:
             raise
         except BaseException:
             connection.close()
+            # Callers that give up before an attempt does must still get away from a silent member.
+            if not request.waits and server == self._current:
+                self._unanswered_since = min(self._unanswered_since, started_at)
+                if now() - self._unanswered_since >= FIRST_ATTEMPT:
+                    self.leave(server)
             raise
         finally:
             if earlier is not None:
                 earlier.close()
+        if request.streams:
+            self._streams.add(connection)
         return response, connection
 
-    async def _prepare(self, connection: Connection, timeout: float) -> None:
+    async def _prepare(self, connection: Connection, limits: Limits) -> None:
         """Logs in, and learns the cluster's id, its clock and its members, as far as those are missing or old."""
+        until = min(self._login_until, limits.deadline)
+        while self._token is None and self._login_until and now() < until:
+            await sleep(0.01)
         if self._token is None and self._url.login is not None:
             user, password = self._url.login
             body = json_bytes({"user": user, "password": password})
-            answer = await self._ask(connection, "POST", "/v1/login", body, timeout)
-            self._token = answer.json()["token"]
+            try:
+                self._login_until = now() + limits.patience
+                answer = await self._ask(connection, "POST", "/v1/login", body, limits)
+                self._token = answer.json()["token"]
+            finally:
+                self._login_until = 0.0
         if now() - self._members_at < _MEMBERS_AGE_MAX:
             return
-        listed = (await self._ask(connection, "GET", "/v1/members", b"", timeout)).json()
+        listed = (await self._ask(connection, "GET", "/v1/members", b"", limits)).json()
         self._id = self._id or listed["clusterId"]
         self._members_at = now()
         if self._url.has_main_ports:
@@ -154,22 +178,22 @@ class Cluster:
             self._servers = list(dict.fromkeys([*self._url.servers, *members]))
 
     async def _ask(
-        self, connection: Connection, method: str, path: str, body: bytes, timeout: float
+        self, connection: Connection, method: str, path: str, body: bytes, limits: Limits
     ) -> Response:
         token = self._token
         target = path if self._id is None else f"{path}?cluster={self._id}"
         try:
-            response = await connection.request(method, target, self._headers(token), body, timeout, False)
+            response = await connection.request(method, target, self._headers(token), body, limits, False)
         except NotSent:
             raise
         except NoAnswer as failure:
             # A port that speaks only the native protocol hangs up, but so does a server that stops.
             is_suspect = self._id is None and not isinstance(failure, TimedOut)
             raise NotSent(f"{failure}; if this lasts, {NOT_HTTP}" if is_suspect else failure) from None
-        self._check(response, token if path != "/v1/login" else None)
+        self._check(connection, response, token if path != "/v1/login" else None)
         return response
 
-    async def _send(self, call: _Call, connection: Connection, timeout: float) -> Response:
+    async def _send(self, call: _Call, connection: Connection, limits: Limits) -> Response:
         request, token = call.request, self._token
         headers = self._headers(token) | request.headers
         if request.is_write:
@@ -182,7 +206,7 @@ class Cluster:
         )
         try:
             response = await connection.request(
-                request.method, target, headers, request.body, timeout, request.streams
+                request.method, target, headers, request.body, limits, request.streams
             )
         except NoAnswer as failure:
             call.is_in_doubt |= request.is_write and not isinstance(failure, NotSent)
@@ -197,11 +221,13 @@ class Cluster:
                 self._note_clock(response)
                 call.session = None
                 raise _Repeat(error)
-        self._check(response, token)
+        self._check(connection, response, token)
         return response
 
-    def _check(self, response: Response, token: str | None) -> None:
+    def _check(self, connection: Connection, response: Response, token: str | None) -> None:
         """Raises _Repeat if another attempt may succeed, and else the error of a failed request."""
+        if connection.server == self._current:
+            self._unanswered_since = math.inf
         is_member = self._note_clock(response)
         if response.status < 400 and is_member:
             return
@@ -232,9 +258,10 @@ class Cluster:
     def _headers(self, token: str | None) -> dict[str, str]:
         return {} if token is None else {"Authorization": f"Bearer {token}"}
 
-    def _leave(self, server: Server) -> None:
+    def leave(self, server: Server) -> None:
         servers = self._servers
         if self._current == server:
+            self._unanswered_since = math.inf
             self._current = servers[(servers.index(server) + 1) % len(servers) if server in servers else 0]
 
     def _take(self, server: Server) -> Connection:

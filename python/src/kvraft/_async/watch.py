@@ -1,13 +1,15 @@
 import json
+import os
+import threading
 from collections import deque
 from typing import Self
 
 from .._errors import Error, error_of
-from .._http import NoAnswer
+from .._http import NoAnswer, TimedOut
 from .._records import Event, event_of
 from .._values import Query
 from .cluster import Cluster, Request
-from .runtime import Connection, sleep
+from .runtime import Cancelled, Connection, sleep
 
 _SILENCE_MAX = 18
 """A member sends its progress every 15 s."""
@@ -28,11 +30,14 @@ class Watch:
         self._is_open = False
         self._is_reading = False
         self._was_entered = False
+        self._reader = threading.Lock()
+        self._pid = os.getpid()
 
     async def __aenter__(self) -> Self:
         if self._was_entered:
             raise ValueError("Cannot enter a watch twice; call watch() again")
         self._is_open = self._was_entered = True
+        self._pid = os.getpid()
         try:
             # The first event has the position, from which no later change may be missed.
             while self._connection is None or self._position is None:
@@ -62,6 +67,18 @@ class Watch:
     async def __anext__(self) -> Event:
         if not self._was_entered:
             raise ValueError("Cannot read a watch outside of its with statement")
+        if self._pid != os.getpid():
+            raise RuntimeError(
+                "Cannot read the parent's watch in a child of a fork; call watch() in the child"
+            )
+        if not self._reader.acquire(blocking=False):
+            raise RuntimeError("Cannot read a watch in two tasks or threads at once; call watch() in each")
+        try:
+            return await self._next_event()
+        finally:
+            self._reader.release()
+
+    async def _next_event(self) -> Event:
         while self._is_open and not self._events:
             try:
                 await self._advance()
@@ -83,9 +100,16 @@ class Watch:
                 headers = {} if self._position is None else {"Last-Event-ID": self._position}
                 request = Request("GET", "/v1/watch", self._query, headers=headers, streams=True)
                 _, self._connection = await self._cluster.open(request)
-            elif not (self._is_open and self._parse(await self._connection.read(_SILENCE_MAX))):
+            elif not self._is_open or self._cluster.is_closed:
+                self._disconnect()
+            elif not self._parse(await self._connection.read(_SILENCE_MAX)):
                 raise NoAnswer
-        except NoAnswer:
+        except Cancelled:
+            # The connection stays, or a reader that polls would get no progress, and notice no silence.
+            raise
+        except NoAnswer as failure:
+            if isinstance(failure, TimedOut) and self._connection is not None:
+                self._cluster.leave(self._connection.server)
             self._disconnect()
             if self._is_open:
                 await sleep(_PAUSE)
@@ -102,18 +126,22 @@ class Watch:
         searched = max(0, len(self._unparsed) - 1)
         self._unparsed += received
         end = self._unparsed.rfind(b"\n\n", searched)
+        events, position, goes_on = self._events.copy(), self._position, len(received) > 0
         for block in self._unparsed.take_bytes(end + 2).split(b"\n\n")[:-1] if end >= 0 else ():
             fields = {name: text for name, _, text in (line.partition(b": ") for line in block.split(b"\n"))}
             if fields.get(b"event") == b"failure":
                 error = error_of(json.loads(fields[b"data"])["error"])
                 # After the end of a token or a member, the next request finds out whether the watch can go on.
                 if error.outcome != "not-done" and error.code != "ErrUnauthenticated":
-                    self._events.append(error)
-                return False
+                    events.append(error)
+                goes_on = False
+                break
             if b"event" not in fields:
-                self._events.append(event_of(json.loads(fields[b"data"])))
-            self._position = fields[b"id"].decode()
-        return len(received) > 0
+                events.append(event_of(json.loads(fields[b"data"])))
+            position = fields[b"id"].decode()
+        # No signal's handler runs within this assignment, so Ctrl-C cannot make an event come twice.
+        self._events, self._position = events, position
+        return goes_on
 
     def _disconnect(self) -> None:
         connection, self._connection = self._connection, None

@@ -63,7 +63,7 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Closes the idle connections. Later calls fail with the code Closed."""
+        """Closes the idle connections. Watches and later calls fail with the code Closed."""
         self._cluster.close()
 
     def get(self, key: Key) -> bytes | None:

@@ -12,10 +12,10 @@ from typing import Self
 from .. import _statements as statements
 from .._errors import Error, LeaseLost, LockLost
 from .._http import now
-from .._records import field_bytes
+from .._records import field_bytes, record_of_headers
 from .._values import Key, Query, Value, bytes_of, json_bytes, key_hex, ttl_text
 from .cluster import FIRST_ATTEMPT, Cluster, Request
-from .runtime import Background, Signal
+from .runtime import Background, Signal, finish
 
 _log = logging.getLogger("kvraft")
 _WAIT_MAX = 86_400
@@ -28,10 +28,14 @@ class Lease:
     def __init__(self, cluster: Cluster, ttl: float) -> None:
         self.ttl = ttl
         self._cluster = cluster
+        self._patience = min(FIRST_ATTEMPT, ttl / 6)
         self._id: str | None = None
         self._lost_at = -math.inf
         self._ended = Signal()
         self._renewals: Background | None = None
+        self._is_revoked = False
+        self._lock_key: tuple[bytes, int] | None = None
+        """The key and the fence of a lock, without which its lease counts as lost."""
         self._pid = os.getpid()
 
     @property
@@ -72,18 +76,38 @@ class Lease:
 
     def revoke(self) -> None:
         """Ends the lease. If no server answers, it expires instead. In a child of a fork, this does nothing."""
-        if self._pid != os.getpid() or self._renewals is None:
-            return
-        renewals, self._renewals = self._renewals, None
-        self._end()
-        renewals.cancel()
+        if self._pid == os.getpid() and self._renewals is not None and not self._is_revoked:
+            self._end()
+            self._renewals.cancel()
+            finish(self._revoke)
+
+    def _revoke(self) -> None:
         try:
+            self._is_revoked = True
             request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True)
             self._cluster.call(request, min(self.ttl, self._cluster.timeout))
         except LeaseLost:
             pass
-        except Error as error:
+        except BaseException as error:
+            self._is_revoked = False
+            if not isinstance(error, Error):
+                raise
             _log.warning("Cannot revoke the lease %s, which expires instead: %s", self.id, error)
+
+    def _check_lock_key(self, timeout: float) -> None:
+        """Raises LockLost if somebody has deleted the key, which gives the lock to the next client."""
+        if self._lock_key is None:
+            return
+        key, fence = self._lock_key
+        request = Request("GET", f"/v1/kv/{key.hex()}", {"encoding": "hex"}, patience=self._patience)
+        try:
+            found = self._cluster.call(request, timeout)
+            if record_of_headers(key, found.body, found.headers).created == fence:
+                return
+        except Error as error:
+            if error.code != "ErrNoKey":
+                raise
+        raise LockLost("The lock was lost while it was in use: its key is gone", "LockLost", "not-done")
 
     def _end(self) -> None:
         self._lost_at = -math.inf
@@ -98,9 +122,8 @@ class Lease:
             sent_at = now()
             return {}
 
-        patience = min(FIRST_ATTEMPT, self.ttl / 6)
         self._cluster.call(
-            Request("POST", f"/v1/leases/{self.id}/renew", note_attempt, patience=patience), timeout
+            Request("POST", f"/v1/leases/{self.id}/renew", note_attempt, patience=self._patience), timeout
         )
         return sent_at
 
@@ -110,8 +133,9 @@ class Lease:
                 sent_at = self._renew(self._lost_at - now())
                 if not self.lost:
                     self._lost_at = sent_at + 0.9 * self.ttl
+                    self._check_lock_key(self._lost_at - now())
         except Error as error:
-            if self._renewals is not None:
+            if not self._ended.is_set():
                 _log.warning("The lease %s is lost: %s", self.id, error)
         finally:
             self._end()
@@ -133,7 +157,7 @@ class Lock:
 
     @property
     def lost(self) -> bool:
-        """Turns true before the lease can expire, also while no server answers."""
+        """Turns true before the lease can expire, and at the first renewal after a deletion of the key."""
         return self._lease.lost
 
     def wait_lost(self, timeout: float = math.inf) -> bool:
@@ -157,13 +181,25 @@ class Lock:
         except BaseException:
             self._lease.revoke()
             raise
+        self._lease._lock_key = (self._key, self.fence)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        was_lost = self.lost and self._pid == os.getpid()
-        self._lease.revoke()
-        if was_lost and kind is None:
+        try:
+            if kind is None and self._pid == os.getpid():
+                self._check_held()
+        finally:
+            self._lease.revoke()
+
+    def _check_held(self) -> None:
+        if self.lost:
             raise LockLost("The lock was lost while it was in use", "LockLost", "not-done")
+        try:
+            self._lease._check_lock_key(min(self._lease._lost_at - now(), self._cluster.timeout))
+        except LockLost:
+            raise
+        except Error as error:
+            _log.warning("Cannot check that the key of the lock still exists: %s", error)
 
     def _acquire(self, deadline: float) -> bool:
         holder = json_bytes({"host": socket.gethostname(), "pid": os.getpid()})

@@ -8,9 +8,19 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
-from .._http import NOT_HTTP, NoAnswer, NotSent, Response, TimedOut, Unusable
+from .._http import (
+    NOT_HTTP,
+    PIECE_BYTES,
+    Limits,
+    NoAnswer,
+    NotSent,
+    Response,
+    TimedOut,
+    Unusable,
+    limit_unsent,
+)
 from .._session import Session
 from .._url import Server
 
@@ -18,6 +28,10 @@ sleep = time.sleep
 
 # A socket's number may be too high for select, and epoll would need a descriptor of its own.
 _Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)
+
+
+class Cancelled(BaseException):
+    """Never raised, because a thread cannot be cancelled."""
 
 
 class Connection:
@@ -45,18 +59,21 @@ class Connection:
             return not selector.select(0)
 
     def request(
-        self, method: str, target: str, headers: dict[str, str], body: bytes, timeout: float, streams: bool
+        self, method: str, target: str, headers: dict[str, str], body: bytes, limits: Limits, streams: bool
     ) -> Response:
         """With `streams`, the body of a successful answer is left to `read`."""
         if self._socket is None:
-            self._socket = self._connect(timeout)
+            self._socket = self._connect(limits.next_wait())
         try:
-            self._socket.settimeout(timeout)
-            self._http.request(method, target, None if method == "GET" else body, headers)
+            self._limit_wait(limits)
+            headers = headers | {"Content-Length": str(len(body))}
+            self._http.request(method, target, self._pieces(body, limits), headers)
             answer = self._http.getresponse()
-            self._stream = answer if streams and answer.status == 200 else None
             fields = {name.lower(): text for name, text in answer.getheaders()}
-            return Response(answer.status, fields, b"" if self._stream else answer.read())
+            if streams and answer.status == 200:
+                self._stream = answer
+                return Response(answer.status, fields, b"")
+            return Response(answer.status, fields, self._read_body(answer, limits))
         except TimeoutError:
             raise TimedOut("timed out") from None
         except OSError as error:
@@ -66,6 +83,28 @@ class Connection:
         except (http.client.HTTPException, ValueError) as error:
             raise NoAnswer(error) from None
 
+    def _limit_wait(self, limits: Limits) -> None:
+        assert self._socket is not None
+        wait = limits.next_wait()
+        if wait != self._socket.gettimeout():
+            self._socket.settimeout(wait)
+
+    def _pieces(self, body: bytes, limits: Limits) -> Iterator[bytes]:
+        for at in range(0, len(body), PIECE_BYTES):
+            yield body[at : at + PIECE_BYTES]
+            self._limit_wait(limits)
+
+    def _read_body(self, answer: http.client.HTTPResponse, limits: Limits) -> bytes:
+        pieces = []
+        with answer:
+            while piece := answer.read1(PIECE_BYTES):
+                pieces.append(piece)
+                if not answer.isclosed():
+                    self._limit_wait(limits)
+        if answer.length:
+            raise NoAnswer("it has closed the connection")
+        return b"".join(pieces)
+
     def _connect(self, timeout: float) -> socket.socket:
         self._http.timeout = timeout
         try:
@@ -74,14 +113,17 @@ class Connection:
             raise Unusable(f"its certificate is refused: {error.verify_message}") from None
         except OSError as error:
             raise NotSent(error) from None
+        limit_unsent(self._http.sock)
         return self._http.sock
 
-    def read(self, timeout: float) -> bytes:
+    def read(self, patience: float) -> bytes:
         """Returns the next bytes of a stream, or none at its end."""
         assert self._socket is not None and self._stream is not None
         try:
-            self._socket.settimeout(timeout)
+            self._socket.settimeout(patience)
             return self._stream.read1()
+        except TimeoutError:
+            raise TimedOut("timed out") from None
         except (OSError, http.client.HTTPException, ValueError) as error:
             raise NoAnswer(error) from None
 
@@ -101,6 +143,11 @@ class Connection:
         self.close()
 
 
+def finish(run: Callable[[], None]) -> None:
+    """Runs a function. A thread cannot be cancelled, and Ctrl-C should still end the program."""
+    run()
+
+
 class Signal:
     """Set once, and awaited by any number of threads."""
 
@@ -109,6 +156,9 @@ class Signal:
 
     def set(self) -> None:
         self._event.set()
+
+    def is_set(self) -> bool:
+        return self._event.is_set()
 
     def wait(self, timeout: float) -> bool:
         return self._event.wait(timeout)

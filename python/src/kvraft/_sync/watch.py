@@ -1,14 +1,16 @@
 # Derived from ../_async/watch.py by derive.py. Do not edit.
 import json
+import os
+import threading
 from collections import deque
 from typing import Self
 
 from .._errors import Error, error_of
-from .._http import NoAnswer
+from .._http import NoAnswer, TimedOut
 from .._records import Event, event_of
 from .._values import Query
 from .cluster import Cluster, Request
-from .runtime import Connection, sleep
+from .runtime import Cancelled, Connection, sleep
 
 _SILENCE_MAX = 18
 """A member sends its progress every 15 s."""
@@ -29,11 +31,14 @@ class Watch:
         self._is_open = False
         self._is_reading = False
         self._was_entered = False
+        self._reader = threading.Lock()
+        self._pid = os.getpid()
 
     def __enter__(self) -> Self:
         if self._was_entered:
             raise ValueError("Cannot enter a watch twice; call watch() again")
         self._is_open = self._was_entered = True
+        self._pid = os.getpid()
         try:
             # The first event has the position, from which no later change may be missed.
             while self._connection is None or self._position is None:
@@ -63,6 +68,18 @@ class Watch:
     def __next__(self) -> Event:
         if not self._was_entered:
             raise ValueError("Cannot read a watch outside of its with statement")
+        if self._pid != os.getpid():
+            raise RuntimeError(
+                "Cannot read the parent's watch in a child of a fork; call watch() in the child"
+            )
+        if not self._reader.acquire(blocking=False):
+            raise RuntimeError("Cannot read a watch in two tasks or threads at once; call watch() in each")
+        try:
+            return self._next_event()
+        finally:
+            self._reader.release()
+
+    def _next_event(self) -> Event:
         while self._is_open and not self._events:
             try:
                 self._advance()
@@ -84,9 +101,16 @@ class Watch:
                 headers = {} if self._position is None else {"Last-Event-ID": self._position}
                 request = Request("GET", "/v1/watch", self._query, headers=headers, streams=True)
                 _, self._connection = self._cluster.open(request)
-            elif not (self._is_open and self._parse(self._connection.read(_SILENCE_MAX))):
+            elif not self._is_open or self._cluster.is_closed:
+                self._disconnect()
+            elif not self._parse(self._connection.read(_SILENCE_MAX)):
                 raise NoAnswer
-        except NoAnswer:
+        except Cancelled:
+            # The connection stays, or a reader that polls would get no progress, and notice no silence.
+            raise
+        except NoAnswer as failure:
+            if isinstance(failure, TimedOut) and self._connection is not None:
+                self._cluster.leave(self._connection.server)
             self._disconnect()
             if self._is_open:
                 sleep(_PAUSE)
@@ -103,18 +127,22 @@ class Watch:
         searched = max(0, len(self._unparsed) - 1)
         self._unparsed += received
         end = self._unparsed.rfind(b"\n\n", searched)
+        events, position, goes_on = self._events.copy(), self._position, len(received) > 0
         for block in self._unparsed.take_bytes(end + 2).split(b"\n\n")[:-1] if end >= 0 else ():
             fields = {name: text for name, _, text in (line.partition(b": ") for line in block.split(b"\n"))}
             if fields.get(b"event") == b"failure":
                 error = error_of(json.loads(fields[b"data"])["error"])
                 # After the end of a token or a member, the next request finds out whether the watch can go on.
                 if error.outcome != "not-done" and error.code != "ErrUnauthenticated":
-                    self._events.append(error)
-                return False
+                    events.append(error)
+                goes_on = False
+                break
             if b"event" not in fields:
-                self._events.append(event_of(json.loads(fields[b"data"])))
-            self._position = fields[b"id"].decode()
-        return len(received) > 0
+                events.append(event_of(json.loads(fields[b"data"])))
+            position = fields[b"id"].decode()
+        # No signal's handler runs within this assignment, so Ctrl-C cannot make an event come twice.
+        self._events, self._position = events, position
+        return goes_on
 
     def _disconnect(self) -> None:
         connection, self._connection = self._connection, None
