@@ -123,7 +123,9 @@ def test_a_holder_that_is_cancelled_again_and_again_releases_its_lock(run):
         async def hold(held):
             async with kvraft.aio.connect(timeout=60) as db, db.lock("shop/l", ttl=600):
                 held.set()
-                await asyncio.Event().wait()
+                # A cancelled call closes its connection, so the revocation has to wait for a new one.
+                while True:
+                    await db.get("shop/a")
         async def main():
             held = asyncio.Event()
             task = asyncio.create_task(hold(held))
