@@ -92,6 +92,8 @@ fuzz-http: dist/kvraft $(SCHEMATHESIS) ## Requests made from the OpenAPI documen
 	@$(BUN) test/unit/protocols/http/fuzz-main.ts $(SCHEMATHESIS)
 chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file, SECURE=key or 1, REJOIN=1
 	@test/faults/chaos/in-own-network $(BUN) test/faults/chaos/main.ts
+chaos-python: dist/kvraft $(PYTHON_TOOLS)/.installed ## Python workers through kills, pauses and partitions, and then with deliberate faults (needs Python): FAULTS=100, SEED=n
+	@$(BUN) test/faults/chaos/python-main.ts $(PYTHON_TOOLS)/python
 programs: dist/kvraft ## Random programs on the client library, and a cluster that is killed, replaced and made anew: MINUTES=10, SEED=n
 	@$(BUN) test/faults/programs/main.ts
 # Some shells export a NAME of their own.

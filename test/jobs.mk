@@ -21,7 +21,7 @@ release-worlds: dist/notices
 	@$(MAKE) $(AGAIN) sim-standby RUNS=200
 	@$(MAKE) $(AGAIN) sim-standby RUNS=200 SOURCE=etcd
 	@RUNS=60 FROM=$$(date +%s) $(RUN) test/cluster/backup/invariants.release.search.test.ts
-release-chaos: chaos programs
+release-chaos: chaos chaos-python programs
 	@$(MAKE) $(AGAIN) chaos SECURE=1 REJOIN=1
 	@$(MAKE) $(AGAIN) chaos SECURE=key
 
@@ -41,6 +41,11 @@ bench-cold: export KVRAFT_BINARY = dist/bytecode/kvraft
 
 # Their clients run on Node.js.
 bench-everyday bench-transact: dist/.library
+
+bench-python: $(PYTHON_TOOLS)/.bench-installed
+$(PYTHON_TOOLS)/.bench-installed: $(PYTHON_TOOLS)/.installed
+	$(PYTHON_TOOLS)/pip install --quiet --disable-pip-version-check --group python/pyproject.toml:bench
+	@touch $@
 
 # The other stores are built into this directory, outside of the project.
 export PEERS ?= ../kvraft-peers

@@ -19,16 +19,22 @@ export function startClient(kind, endpoints) {
     kind,
     endpoints,
   ];
+  const { ask, pid } = startAnswering(kind, command);
+  return { run: async (name) => Number(await ask(name)), clientPid: pid };
+}
+
+/** Starts a client's process that answers each line of its input with one line. */
+export function startAnswering(kind, command) {
   const child = track(Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit" }));
   const lines = createInterface({ input: Readable.fromWeb(child.stdout) })[Symbol.asyncIterator]();
-  const run = async (name) => {
-    child.stdin.write(`${name}\n`);
+  const ask = async (line) => {
+    child.stdin.write(`${line}\n`);
     await child.stdin.flush();
     const { done, value } = await lines.next();
     if (done) throw new Error(`The client of ${kind} has failed`);
-    return Number(value);
+    return value;
   };
-  return { run, clientPid: child.pid };
+  return { ask, pid: child.pid };
 }
 
 export function outputOf(command, variables) {

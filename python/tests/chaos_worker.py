@@ -1,0 +1,115 @@
+"""A worker of `make chaos-python`. It counts, takes a lock and watches until its input ends, and prints what it sees.
+
+Usage: chaos_worker.py sync|aio SEED WORKERS [FAULT], where FAULT is a deliberate one of `plant`.
+"""
+
+import asyncio
+import contextlib
+import importlib
+import json
+import os
+import random
+import sys
+import threading
+import time
+import traceback
+
+from conftest import Blocking
+
+import kvraft
+import kvraft.aio
+from kvraft._session import Session
+
+form, seed, workers, *faults = sys.argv[1:]
+choices = random.Random(seed)
+stop = threading.Event()
+TTL = 2
+
+
+def tell(kind, **fields):
+    os.write(1, f"{json.dumps({'kind': kind, **fields})}\n".encode())
+
+
+def plant(fault):
+    package = "kvraft._sync" if form == "sync" else "kvraft._async"
+    lease = importlib.import_module(f"{package}.leases").Lease
+    watch = importlib.import_module(f"{package}.watch").Watch
+    disconnect = watch._disconnect
+
+    def forget_position(self):
+        disconnect(self)
+        self._position = None
+
+    match fault:
+        case "repeat-in-new-session":
+            Session.header = property(lambda self: f"{Session(0).name}, 1, {self.born_ms}")
+        case "number-used-twice":
+            Session.following = lambda self: Session(
+                self.born_ms, self.name, self.number + choices.choice([0, 1])
+            )
+        case "loss-not-reported":
+            lease.lost = property(lambda _: False)
+        case "watch-resumes-at-present":
+            watch._disconnect = forget_position
+        case _:
+            raise ValueError(fault)
+
+
+def count():
+    while not stop.wait(choices.uniform(0, 0.02)):
+        tell("sum", value=db.increment("counted/n"))
+
+
+def hold():
+    while not stop.is_set():
+        with contextlib.suppress(kvraft.LockLost), db.lock("lock", ttl=TTL) as lock:
+            until = time.monotonic() + choices.uniform(0, TTL)
+            # All workers share this clock. It is read before `lost`, so the lock was held at that time or later.
+            while (at := time.monotonic()) and not lock.lost:
+                tell("held", fence=lock.fence, at=at)
+                value = db.get_json("guarded", 0) + 1
+                db.put_json("guarded", value, while_held=lock)
+                tell("guarded", value=value)
+                if at > until:
+                    break
+                time.sleep(0.05)
+
+
+def follow():
+    ended = 0
+    with db.watch(prefix="counted/", after=0) as events:
+        for event in events:
+            if event.key == b"counted/n":
+                tell("event", value=event.record.json())
+            elif (ended := ended + 1) == int(workers):
+                return
+
+
+def start(work):
+    def run():
+        try:
+            work()
+        except Exception:
+            tell("failure", text=traceback.format_exc())
+
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    return thread
+
+
+for fault in faults:
+    plant(fault)
+if form == "sync":
+    db = kvraft.connect(timeout=120)
+else:
+    loop = asyncio.new_event_loop()
+    start(loop.run_forever)
+    db = Blocking(kvraft.aio.connect(timeout=120), loop)
+follower = start(follow)
+writers = [start(work) for work in (count, count, hold)]
+sys.stdin.read()
+stop.set()
+for writer in writers:
+    writer.join()
+db.put(f"counted/end/{seed}", "")
+follower.join(60)
