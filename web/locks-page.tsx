@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
-import { allKeys, scopeOfKey } from "./access/scope.ts";
+import { allKeys, queryOf, scopeOfKey } from "./access/scope.ts";
 import { useRights } from "./access/use-rights.ts";
 import { read } from "./api.ts";
 import { holderOf, keyIn } from "./byte-text.ts";
 import type { Status } from "./cluster/health.ts";
-import { Button, ChangeButton, Dialog } from "./parts/controls.tsx";
+import { Button, ChangeButton, Dialog, Field } from "./parts/controls.tsx";
 import { HideValuesSwitch, ListedValue } from "./parts/hidden-values.tsx";
 import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { useLoad } from "./parts/use-load.ts";
@@ -40,27 +40,38 @@ const loadedKeysMax = 1_000;
 const keysEveryMs = 30_000;
 
 export function LocksPage({ status }: { status: Status | undefined }) {
-  const mayList = useRights().mayRead(allKeys);
+  const [prefix, setPrefix] = useState("");
+  const mayList = useRights().mayRead({ prefix });
   return (
     <>
       <PageHead title="Locks and leases">{mayList && <HideValuesSwitch />}</PageHead>
+      <Field
+        label="Prefix of the locks"
+        name="prefix"
+        class="code"
+        value={prefix}
+        onChange={(event) => setPrefix(event.currentTarget.value)}
+      />
       {mayList ? (
-        <LocksAndLeases status={status} />
+        <LocksAndLeases key={prefix} status={status} prefix={prefix} />
       ) : (
         <p class="note plain">
-          This page needs the permission to read all keys, because locks and leases can have any key. The page
-          Keys shows the keys of the locks that you may read.
+          Enter a prefix that you may read. Without one, this page needs the permission to read all keys,
+          because locks and leases can have any key.
         </p>
       )}
     </>
   );
 }
 
-function LocksAndLeases({ status }: { status: Status | undefined }) {
+/** With a prefix, it shows only locks. */
+function LocksAndLeases({ status, prefix }: { status: Status | undefined; prefix: string }) {
   const total = status?.nodes.find(({ nodeId }) => nodeId === status.self)?.leases;
-  const locks = useLoad(() => read<{ locks: Lock[]; more: boolean }>("locks"), [], everyMs);
+  const query = prefix ? queryOf({ prefix }) : {};
+  const locks = useLoad(() => read<{ locks: Lock[]; more: boolean }>("locks", query), [], everyMs);
   const leases = useLoad(
-    () => read<{ leases: Lease[]; more: boolean }>("leases", { limit: leasesMax }),
+    async () =>
+      prefix ? undefined : read<{ leases: Lease[]; more: boolean }>("leases", { limit: leasesMax }),
     [],
     everyMs,
   );
@@ -68,7 +79,10 @@ function LocksAndLeases({ status }: { status: Status | undefined }) {
   const rights = useRights();
   return (
     <>
-      <Card title="Locks" actions={locks.data?.more && <small>There may be more locks than these.</small>}>
+      <Card
+        title="Locks"
+        actions={locks.data?.more && <small>There may be more locks than these. Enter a prefix.</small>}
+      >
         <Problem error={locks.error} />
         <Table
           rows={locks.data?.locks}
@@ -116,43 +130,45 @@ function LocksAndLeases({ status }: { status: Status | undefined }) {
           }}
         />
       </Card>
-      <Card
-        title="Leases"
-        actions={
-          leases.data?.more && (
-            <small>
-              {total !== undefined && `There are ${count(total)} leases. `}kvraft lease list shows all.
-            </small>
-          )
-        }
-      >
-        <Problem error={leases.error} />
-        <Table
-          rows={leases.data?.leases}
-          idOf={({ id }) => id}
-          empty="There are no leases."
-          columns={{
-            Lease: ({ id }) => <code>{id}</code>,
-            Keys: (lease) => <FirstKeys {...lease} />,
-            Remaining: ({ remainingMs, ttlMs }) => (
-              <>
-                <progress aria-label="Remaining time" max={ttlMs} value={remainingMs} />
-                <small>
-                  {duration(remainingMs)} of {duration(ttlMs)}
-                </small>
-              </>
-            ),
-            Holds: ({ id }) => (
-              <code>
-                {heldBy(id)
-                  .map((lock) => keyIn(lock, "name"))
-                  .join(", ") || "–"}
-              </code>
-            ),
-            Actions: (lease) => <LeaseActions lease={lease} locks={heldBy(lease.id)} />,
-          }}
-        />
-      </Card>
+      {!prefix && (
+        <Card
+          title="Leases"
+          actions={
+            leases.data?.more && (
+              <small>
+                {total !== undefined && `There are ${count(total)} leases. `}kvraft lease list shows all.
+              </small>
+            )
+          }
+        >
+          <Problem error={leases.error} />
+          <Table
+            rows={leases.data?.leases}
+            idOf={({ id }) => id}
+            empty="There are no leases."
+            columns={{
+              Lease: ({ id }) => <code>{id}</code>,
+              Keys: (lease) => <FirstKeys {...lease} />,
+              Remaining: ({ remainingMs, ttlMs }) => (
+                <>
+                  <progress aria-label="Remaining time" max={ttlMs} value={remainingMs} />
+                  <small>
+                    {duration(remainingMs)} of {duration(ttlMs)}
+                  </small>
+                </>
+              ),
+              Holds: ({ id }) => (
+                <code>
+                  {heldBy(id)
+                    .map((lock) => keyIn(lock, "name"))
+                    .join(", ") || "–"}
+                </code>
+              ),
+              Actions: (lease) => <LeaseActions lease={lease} locks={heldBy(lease.id)} />,
+            }}
+          />
+        </Card>
+      )}
     </>
   );
 }

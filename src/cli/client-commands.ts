@@ -21,6 +21,7 @@ import { leaseListCommand } from "./lease/list.ts";
 import { leaseRenewCommand } from "./lease/renew.ts";
 import { leaseRevokeCommand } from "./lease/revoke.ts";
 import { leaseShowCommand } from "./lease/show.ts";
+import { locksCommand } from "./lock/locks.ts";
 import { memberAddCommand } from "./member/add.ts";
 import { formCommand } from "./member/form.ts";
 import { memberListCommand } from "./member/list.ts";
@@ -72,6 +73,7 @@ export const lifetimeCommands: readonly Command[] = [
   leaseRevokeCommand,
   leaseListCommand,
   leaseShowCommand,
+  locksCommand,
 ];
 
 /** The commands that show and change the cluster. */

@@ -67,7 +67,8 @@ export function RollbackButton({ prefix }: { prefix: string }) {
 function Steps({ prefix, close }: { prefix: string; close: () => void }) {
   const [shown, setShown] = useState<Rollback>();
   const [done, setDone] = useState<Rollback>();
-  const query = queryOf({ prefix });
+  const [author, setAuthor] = useState("");
+  const query = { ...queryOf({ prefix }), author: author || undefined };
   if (shown === undefined)
     return (
       <Form
@@ -77,6 +78,13 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         submit={(field) => previewRollback("rollback", { ...query, to: field("to").trim() }).then(setShown)}
       >
         <Field label="How long ago, or a revision" name="to" placeholder="such as 10m, or 1234" required />
+        <Field
+          label="Only the changes of this user"
+          name="author"
+          value={author}
+          placeholder="empty for all users"
+          onInput={(event) => setAuthor(event.currentTarget.value)}
+        />
         <p>Keys that are younger are deleted. To take back a single change, use Undo in Changes.</p>
       </Form>
     );
@@ -87,7 +95,8 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
       <Form key="done" verb="Close" submit={async () => close()}>
         <Outcome changed={changesIn(done)} expected={count}>
           Rolled back {keysText(changesIn(done))}. To undo that, roll back to revision {revision}.
-          {counts.conflict > 0 && ` Left ${keysText(counts.conflict)} that changed after the preview.`}
+          {counts.conflict > 0 &&
+            ` Left ${keysText(counts.conflict)} that ${author ? "others have changed too" : "changed after the preview"}.`}
         </Outcome>
         {counts.conflict > 0 && <EffectTable keys={keys.filter(({ action }) => action === "conflict")} />}
       </Form>
@@ -106,7 +115,7 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
       <p role="status">
         To revision {to}: {counts.restore} to bring back, {counts.revert} to change, {counts.delete} to
         delete.
-        {keys.length < count + counts.skip && " The list has the first of each kind."}
+        {keys.length < count + counts.skip + counts.conflict && " The list has the first of each kind."}
       </p>
       <EffectTable keys={keys} />
     </Form>

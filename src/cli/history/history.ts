@@ -20,7 +20,7 @@ import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
 import { jsonText } from "../output/output.ts";
 import { withBriefClient } from "../with-client.ts";
-import { keyOrPrefixOf } from "./key-or-prefix.ts";
+import { authorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 
 /** A revision with more keys is summed up in one line. */
@@ -30,13 +30,14 @@ export const historyCommand = defineCommand({
   name: "history",
   foreignNames: ["versions", "log", "revisions", "blame", "changes"],
   summary: "Print the old values of a key, or the changes below a prefix, the newest first",
-  usage: "<key> | --prefix P",
+  usage: "<key> | --prefix P | --author USER",
   argumentsMin: 0,
   argumentsMax: 1,
   takesBytes: true,
   keyArguments: 1,
   flags: [
     prefixFlag,
+    authorFlag,
     longFlag,
     {
       name: "since",
@@ -74,13 +75,14 @@ export const historyCommand = defineCommand({
     return withBriefClient(context, call.settings, async (client) => {
       const range = rangeOptions(keys);
       const since = moment === undefined ? 0 : await revisionOf(context, client, range, moment);
-      const bounds = { ...(limit && { limit }), ...(revision && { revision }) };
+      const author = call.flags.get("author")?.toString();
+      const bounds = { ...(limit && { limit }), ...(revision && { revision }), author };
       const count = await (isPrefix ? printChanges : printVersions)(context, call, client, key, {
         ...bounds,
         since,
       });
       if (count > 0) return exitStatus.done;
-      if (!isPrefix && moment === undefined) return keyNotFound(context, key);
+      if (!isPrefix && (moment ?? author) === undefined) return keyNotFound(context, key);
       tellProblem(context, "ErrNoKey", "no changes");
       return exitStatus.negative;
     });
@@ -91,6 +93,12 @@ interface Bounds {
   readonly since: number;
   readonly limit?: number;
   readonly revision?: number;
+  readonly author: string | undefined;
+}
+
+/** The servers do not filter by the author, so they cannot apply the limit beside one. */
+function readBoundsOf({ author, limit, revision }: Bounds): Pick<Bounds, "limit" | "revision"> {
+  return { ...(author === undefined && limit && { limit }), ...(revision && { revision }) };
 }
 
 async function revisionOf(
@@ -118,13 +126,18 @@ function printVersions(
   { settings, flags }: Call<"long">,
   client: Client,
   key: Bytes,
-  { since, ...bounds }: Bounds,
+  bounds: Bounds,
 ): Promise<number> {
   const isLong = flags.has("long");
   async function* versions() {
-    for await (const version of client.versions(key, { ...bounds, ...(isLong && { authors: true }) })) {
+    const { since, author, limit } = bounds;
+    const authors = isLong || author !== undefined;
+    let count = 0;
+    for await (const version of client.versions(key, { ...readBoundsOf(bounds), authors })) {
       if (version.revision <= since) return;
+      if (author !== undefined && version.user !== author) continue;
       yield version;
+      if (++count === limit) return;
     }
   }
   return writeLines(stdout, versions(), (lines, version) => {
@@ -151,8 +164,11 @@ function printChanges(
 ): Promise<number> {
   async function* changeLines(): AsyncGenerator<ChangeLine> {
     let count = 0;
-    for await (const changes of client.changes({ prefix, ...bounds, maxKeys: listedKeysMax + 1 })) {
-      const { keys } = changes;
+    const { since, author } = bounds;
+    const options = { prefix, since, ...readBoundsOf(bounds), maxKeys: listedKeysMax + 1 };
+    for await (const changes of client.changes(options)) {
+      const { keys, user } = changes;
+      if (author !== undefined && user !== author) continue;
       for (const { type, key } of keys.length > listedKeysMax ? [{ ...keys[0]!, type: "many" }] : keys) {
         yield { changes, type, key };
         if (++count === bounds.limit) return;

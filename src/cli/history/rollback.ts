@@ -19,14 +19,14 @@ import type { WantedBackup } from "../snapshot/with-backup.ts";
 import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
-import { keyOrPrefixOf } from "./key-or-prefix.ts";
+import { authorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./revert.ts";
 
 export const rollbackCommand = defineCommand({
   name: "rollback",
   summary: "Put keys back as they were",
-  usage: "(<key> | --prefix P | --all) --to POINT",
+  usage: "(<key> | --prefix P | --all | --author USER) --to POINT",
   argumentsMin: 0,
   argumentsMax: 1,
   takesBytes: true,
@@ -39,6 +39,7 @@ export const rollbackCommand = defineCommand({
       value: "POINT",
       summary: "a revision, a time with its zone, or how long ago, such as 10m",
     },
+    authorFlag,
     { name: "only-deleted", summary: "only bring back missing keys, and touch none that exists" },
     ...confirmationFlags,
     ...backupFlags,
@@ -51,18 +52,22 @@ export const rollbackCommand = defineCommand({
     "as the history, by default an hour. A duration is exact to a second. Up to 4,000 keys or 4 MiB change at the same",
     "moment, and more in several steps. A rollback is a write like any other, so kvraft undo takes it back.",
     "",
+    "With --author, only the keys that this user has changed after POINT go back. One that another user has changed too",
+    "stays, and is named as a conflict.",
+    "",
     "With --backup, the old keys come from a backup, so the history need not have them. --to then chooses a point of a",
     "continuous backup, as for snapshot restore, and may be latest. A directory or a prefix needs --to if keys have",
     "changed after its last full backup. A file without --to means the state in that file.",
     "",
     "Exit status:",
     "  0  the keys are back, or there was nothing to do",
-    "  1  the answer was no, some keys changed after the preview, or the backup is corrupt",
+    "  1  the answer was no, there are conflicts, the history has no such author, or the backup is corrupt",
     "  4  the history does not have the revision",
     "  5  only a part may be done; repeat the command",
   ].join("\n"),
   examples: [
     "kvraft rollback --prefix config/ --to 10m",
+    "kvraft rollback --author deploy --to 10m",
     "kvraft rollback greeting --to 120 --yes",
     "kvraft rollback --prefix user/ --to 1h --dry-run",
     "kvraft rollback --prefix user/ --backup backups --to '2 days ago' --only-deleted",
@@ -75,6 +80,8 @@ export const rollbackCommand = defineCommand({
         "--to is missing, must be a revision from 1, a duration such as 10m, or a time",
         rollbackCommand,
       );
+    if ("place" in source && call.flags.has("author"))
+      throw usageError("a backup has no authors, so --author does not go with --backup", rollbackCommand);
     checkCanConfirm(context, call, rollbackCommand);
     return withClient(context, call.settings, async (client) => {
       const rolling = { context, call, client, key, range };
@@ -94,7 +101,11 @@ interface Rolling {
 
 async function fromHistory(rolling: Rolling, moment: GivenMoment): Promise<number> {
   const { call, client, range } = rolling;
-  const plan = await planRollback(client, rangeOptions(range), await targetAt(client, moment));
+  const author = call.flags.get("author")?.toString();
+  const plan = {
+    ...(await planRollback(client, rangeOptions(range), await targetAt(client, moment))),
+    author,
+  };
   return rollBack(rolling, {
     way: `from revision ${plan.revision} to ${plan.to}`,
     again: `roll back to revision ${plan.to} again`,
@@ -149,7 +160,8 @@ function rollBack(
     verbs: { question: "Roll back", would: "would roll back", did: "rolled back" },
     preview: previewSteps,
     apply: (steps, onRevision) => applySteps(client, steps, { again, onRevision }),
-    conflictText: (keys) => `; left ${keys} that changed after the preview`,
+    conflictText: (keys) =>
+      `; left ${keys} that ${call.flags.has("author") ? "others have changed too" : "changed after the preview"}`,
     prefix: key,
   });
 }

@@ -25,6 +25,7 @@ export const userAddCommand = defineCommand({
       value: "PREFIX",
       summary: "let the user read and write these keys, by a role of the same name",
     },
+    { name: "read-only", summary: "with --prefix, let the user only read" },
     { name: "url", summary: "draw a password, and print a URL for KVRAFT_URL with it" },
     loadBalancerFlag,
     noPasswordFlag,
@@ -38,7 +39,7 @@ export const userAddCommand = defineCommand({
   ].join("\n"),
   examples: [
     "kvraft user add shop --prefix shop/ --url",
-    "kvraft user add alice",
+    "kvraft user add alice --prefix shop/ --read-only",
     "kvraft user add backup --no-password",
   ],
   async run(context, call): Promise<number> {
@@ -51,6 +52,12 @@ export const userAddCommand = defineCommand({
           "with it, use kvraft role grant",
         userAddCommand,
       );
+    if (flags.has("read-only") && prefix === undefined)
+      throw usageError(
+        "--read-only needs --prefix, which names the keys that the user may read",
+        userAddCommand,
+      );
+    const access = flags.has("read-only") ? "read" : "readwrite";
     if (flags.has("url") && flags.has("no-password"))
       throw usageError("--url draws a password, so it does not go with --no-password", userAddCommand);
     const loadBalancer = loadBalancerOf(call, userAddCommand);
@@ -64,7 +71,7 @@ export const userAddCommand = defineCommand({
         ? await clusterUrlOf(context, settings, client, loadBalancer)
         : undefined;
       const password = await passwordOf();
-      if (prefix !== undefined) await addOwnRole(client, user, prefix);
+      if (prefix !== undefined) await addOwnRole(client, user, prefix, access);
       await client.users.add(user, password);
       if (prefix !== undefined) await client.users.grant(user, user);
       if (cluster !== undefined && !(await client.auth.status()).isEnabled)
@@ -80,8 +87,13 @@ export const userAddCommand = defineCommand({
   },
 });
 
-/** Takes a role that an interrupted command or a deleted user has left, unless that would give more than the prefix. */
-async function addOwnRole({ users, roles }: Client, name: string, prefix: string): Promise<void> {
+/** Takes a role that an interrupted command or a deleted user has left, unless that would give more than is asked for. */
+async function addOwnRole(
+  { users, roles }: Client,
+  name: string,
+  prefix: string,
+  access: "read" | "readwrite",
+): Promise<void> {
   const refuse = (why: string) =>
     new KVError("done", "ErrUsers", `Cannot add the user ${JSON.stringify(name)}: ${why}`);
   const all = await users.list();
@@ -89,12 +101,15 @@ async function addOwnRole({ users, roles }: Client, name: string, prefix: string
   const role = await roles.show(name);
   const isOwn =
     role?.permissions.every(
-      (permission) => "prefix" in permission && equalBytes(permission.prefix, toUtf8(prefix)),
+      (permission) =>
+        "prefix" in permission &&
+        equalBytes(permission.prefix, toUtf8(prefix)) &&
+        access.includes(permission.access),
     ) !== false;
   if (!isOwn || all.some((user) => user.roles.includes(name)))
     throw refuse(
       "a role of this name is in use; choose another name, or leave out --prefix and grant a role",
     );
   if (role === undefined) await roles.add(name);
-  await roles.grant(name, "readwrite", { prefix });
+  await roles.grant(name, access, { prefix });
 }

@@ -7,10 +7,14 @@ import type { KVClient } from "../kv-client.ts";
 import { KVError, withoutPromise } from "../kv-error.ts";
 import { presentRevisionOf } from "../reads/present-revision.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
+import { authorSharesOf } from "./author-keys.ts";
 import { compare } from "./comparisons.ts";
 import { operations } from "./operations.ts";
 
-export type RollbackClient = Pick<KVClient, "scan" | "getMany" | "transaction" | "revisionBefore">;
+export type RollbackClient = Pick<
+  KVClient,
+  "scan" | "getMany" | "transaction" | "revisionBefore" | "changes"
+>;
 type Range = { readonly start: Bytes; readonly end?: Bytes };
 
 export type RollbackTarget = { readonly revision: number } | { readonly ageMs: number };
@@ -22,6 +26,8 @@ export interface RollbackPlan {
   readonly to: number;
   /** The revision of the preview. A key that has changed since then is not touched. */
   readonly revision: number;
+  /** Only the keys that this user has changed since `to` go back. One that others have changed too is a conflict. */
+  readonly author?: string | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -81,13 +87,20 @@ export async function planRollback(
   return { range, to, revision };
 }
 
-export function rollbackSteps(
+export async function* rollbackSteps(
   client: RollbackClient,
-  { range, signal, to, revision }: RollbackPlan,
+  { range, signal, to, revision, author }: RollbackPlan,
   nowMs: number,
 ): AsyncGenerator<RollbackStep> {
-  const read = (revision: number) => client.scan({ ...range, revision, ...(signal && { signal }) });
-  return stepsBetween(read(to), read(revision), nowMs);
+  const keys = { ...range, ...(signal && { signal }) };
+  const read = (revision: number) => client.scan({ ...keys, revision });
+  const steps = stepsBetween(read(to), read(revision), nowMs);
+  if (author === undefined) return yield* steps;
+  const shareOf = await authorSharesOf(client, author, { ...keys, since: to, revision });
+  for await (const step of steps) {
+    const share = shareOf(step.key);
+    if (share !== "none") yield share === "alone" ? step : { ...step, action: "conflict" };
+  }
 }
 
 /** Yields a step for each key that differs between two sorted lists, in the order of the keys. */

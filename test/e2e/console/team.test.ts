@@ -290,6 +290,27 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.see(/^0 received/, "small");
   });
 
+  test("a user with a prefix sees its locks, and rolls back the changes of one user", async () => {
+    await addUser("otto", ["readwrite", { prefix: "otto/" }]);
+    await using lock = await root.lock("otto/report");
+    const good = await root.put("otto/conf/a", "good");
+    await root.put("otto/conf/a", "bad");
+    await using otto = cluster.client({ timeoutMs: 30_000, user: "otto", password });
+    await otto.put("otto/conf/b", "mine");
+    await using tab = await open("otto", "#locks");
+    await tab.page.fill("[name=prefix]", "otto/");
+    await tab.page.keyboard.press("Enter");
+    await tab.see(`${lock.fence}`, "[aria-label=Locks] [data-column=Fence]");
+    await tab.go("#keys?folder=otto/conf/");
+    await tab.click("Roll back the keys that start with otto/conf/");
+    await tab.page.fill("[name=to]", `${good}`);
+    await tab.page.fill("[name=author]", "root");
+    for (const name of ["Preview", "Roll back 1 key"]) await tab.click(name);
+    await tab.see("Rolled back 1 key", "dialog");
+    expect([await root.get("otto/conf/a"), await root.get("otto/conf/b")]).toEqual(["good", "mine"]);
+    await root.deleteRange({ prefix: "otto/conf/" });
+  });
+
   test("a conflict says that the key has lost its lease", async () => {
     const lease = await root.leases.grant({ ttlMs: 600_000 });
     await root.put("teams/shop/leased", "1", { lease });

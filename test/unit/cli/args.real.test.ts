@@ -173,7 +173,7 @@ describe("a command line", () => {
     ],
     [
       ["history", "a", "b"],
-      'history takes at most 1 argument, found "a" "b"; write quotes around a text with spaces\nUsage: kvraft history <key> | --prefix P\n',
+      'history takes at most 1 argument, found "a" "b"; write quotes around a text with spaces\nUsage: kvraft history <key> | --prefix P | --author USER\n',
     ],
     [["delete"], "delete needs a key, or --prefix P"],
     [["put", "a", "b", "c"], 'put takes 1 to 2 arguments, found "a" "b" "c"'],

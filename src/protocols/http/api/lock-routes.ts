@@ -1,7 +1,7 @@
-import { isLeaseId } from "../../../client/arguments/given-lifetime.ts";
-import { compare, type KVClient, operations, type ScannedRecord } from "../../../client/kv-client.ts";
+import { compare, operations, type ScannedRecord } from "../../../client/kv-client.ts";
+import { listedLocks, nameOf, sizeOf } from "../../../client/lock/listed-locks.ts";
 import { LockQueue } from "../../../client/lock/lock-queue.ts";
-import { type Bytes, compareBytes, equalBytes, fromUtf8, toHex } from "../../../lib/bytes.ts";
+import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { jsonField, recordJson } from "../../json/records.ts";
@@ -20,7 +20,7 @@ export const lockRoutes: readonly Route[] = [
     name: "listLocks",
     isCoordination: true,
     summary: "List the locks and elections, each with its holder and its waiters",
-    query: ["limit"],
+    query: ["prefix", "limit", "encoding"],
     responses: { 200: "Locks" },
     answer: listLocks,
   },
@@ -76,15 +76,12 @@ async function unlock(call: ApiCall): Promise<HttpResponse> {
   throw new HttpError(404, "ErrNoKey", text, "done");
 }
 
-const slash = 0x2f;
-
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord[]>(call);
   let isIncomplete = false;
-  for await (const name of lockNames(call.client)) {
-    const queue = await readQueue(call.client, name);
+  for await (const { queue } of listedLocks(call.client, call.given.prefix ?? emptyBytes, httpListBytesMax)) {
     if (queue === undefined) isIncomplete = true;
-    else if (queue.length > 0) page.add(queue, sizeOf(queue));
+    else page.add(queue, sizeOf(queue));
     if (page.more) break;
   }
   page.more ||= isIncomplete;
@@ -96,69 +93,4 @@ async function listLocks(call: ApiCall): Promise<HttpResponse> {
         return { ...jsonField("name", nameOf(queue[0]!.key)), holder, waiters };
       }),
   }));
-}
-
-/** Finds the locks among the keys that have a lease: theirs end in "/" and a lease id (client/lock/lock-queue.ts). */
-async function* lockNames({ leases }: KVClient): AsyncGenerator<Bytes, undefined> {
-  // etcd's clients leave out the leading zeros of an id. Such ids come first.
-  const paddedIds = new Set<string>();
-  for await (const { id } of leases.list()) {
-    if (!id.startsWith("0")) break;
-    paddedIds.add(id);
-  }
-  const seen = new Set<string>();
-  for await (const key of leases.keys()) {
-    const at = key.lastIndexOf(slash);
-    const id = fromUtf8(key.subarray(at + 1));
-    if (at <= 0 || !(isLeaseId(id) || paddedIds.has(id.padStart(16, "0")))) continue;
-    const name = nameOf(key);
-    if (!seen.has(toHex(name))) yield name;
-    seen.add(toHex(name));
-  }
-}
-
-/** Returns the records of a lock's holder and waiters, oldest first. Returns undefined if they are too large to list. */
-async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[] | undefined> {
-  const lock = new LockQueue(client, name);
-  // The prefix may also hold any amount of other data. Only a scan finds a key of the queue that has lost its lease.
-  const queue =
-    (await queueAmong(client.scan({ prefix: lock.prefix }), lock)) ??
-    (await queueAmong(leasedRecords(client, lock), lock));
-  return queue?.sort((a, b) => a.created - b.created);
-}
-
-/** Returns undefined if more records follow after `httpListBytesMax` bytes. */
-async function queueAmong(
-  records: AsyncIterable<ScannedRecord>,
-  lock: LockQueue,
-): Promise<ScannedRecord[] | undefined> {
-  const queue: ScannedRecord[] = [];
-  let bytes = 0;
-  for await (const record of records) {
-    if (bytes > httpListBytesMax) return undefined;
-    bytes += sizeOf([record]);
-    if (lock.has(record.key, record)) queue.push(record);
-  }
-  return queue;
-}
-
-/** Yields the records directly below the lock's prefix that have a lease, and whose names can be lease ids. */
-async function* leasedRecords(
-  client: KVClient,
-  { name }: LockQueue,
-): AsyncGenerator<ScannedRecord, undefined> {
-  for await (const key of client.leases.keys()) {
-    if (!equalBytes(nameOf(key), name) || !/^\/[0-9a-f]{1,16}$/i.test(fromUtf8(key.subarray(name.length))))
-      continue;
-    const [record] = await client.getMany([key]);
-    if (record !== undefined) yield record;
-  }
-}
-
-function sizeOf(records: readonly ScannedRecord[]): number {
-  return records.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-}
-
-function nameOf(key: Bytes): Bytes {
-  return key.subarray(0, key.lastIndexOf(slash));
 }

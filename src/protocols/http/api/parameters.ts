@@ -106,6 +106,7 @@ export const parameters = {
   exclude: name("The names of checks to leave out, separated by commas.", "role"),
   holder: name("Tells others who holds the lock. It becomes the value of the lock's key.", "worker-1"),
   user: name("The name of the user.", "alice"),
+  author: name("Only the changes of this user.", "deploy"),
   role: name("The name of the role.", "readers"),
   cluster: {
     description:

@@ -13,14 +13,14 @@ export const rollbackRoute: Route = {
   name: "rollback",
   kind: "transaction",
   summary: "Put the keys with a prefix back as they were, or show what that would change",
-  query: ["prefix", "to", "previewed", "dryRun", "all", "encoding"],
+  query: ["prefix", "to", "author", "previewed", "dryRun", "all", "encoding"],
   required: { to: { description: parameters.to.description, schema: parameters.to.schema } },
   responses: { 200: "Rollback" },
   async answer({
     client,
     host,
     exchange,
-    given: { prefix = emptyBytes, to, previewed, dryRun = false, all },
+    given: { prefix = emptyBytes, to, author, previewed, dryRun = false, all },
   }) {
     if (to === undefined) throw badRequest("to is missing; give a revision, or a duration such as 10m");
     if (prefix.length === 0 && all !== true)
@@ -29,7 +29,7 @@ export const rollbackRoute: Route = {
       throw badRequest("previewed needs the revision in the field to of the same preview");
     const { start, end } = rangeOfPrefix(prefix);
     const present = await planRollback(client, { start, ...(end && { end }) }, to);
-    const plan = { ...present, revision: previewed ?? present.revision, signal: exchange.signal };
+    const plan = { ...present, revision: previewed ?? present.revision, author, signal: exchange.signal };
     const steps = rollbackSteps(client, plan, host.env.clock.wallMs());
     const summary = await (dryRun
       ? previewSteps(steps)
