@@ -79,6 +79,8 @@ class LossyProxy:
 
     def __init__(self, port):
         self.port, self.losses = port, 0
+        self.delays = []
+        """How long the next answers to writes are held back."""
         self.listener = socket.create_server(("127.0.0.1", 0))
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -103,7 +105,19 @@ class LossyProxy:
                 if b"Kvraft-Session" in head and self.losses > 0:
                     self.losses -= 1
                     return
+                if b"Kvraft-Session" in head and self.delays:
+                    time.sleep(self.delays.pop())
                 client.sendall(answer)
+
+
+def test_a_lease_that_expires_before_its_grant_is_answered_is_replaced(connect, tmp_path):
+    proxy = LossyProxy(free_port())
+    with proxy.listener, Servers(tmp_path, 1, secure=False, http=proxy.port):
+        connect(f"http://127.0.0.1:{proxy.port}").put("started", "")
+        db = connect(f"http://127.0.0.1:{proxy.listener.getsockname()[1]}")
+        proxy.delays = [1.5]
+        with db.lease(ttl=0.5):
+            assert proxy.delays == []
 
 
 def test_a_write_whose_answers_are_lost_is_applied_once_or_reported_as_unknown(connect, tmp_path):

@@ -60,18 +60,26 @@ class Lease:
     async def __aenter__(self) -> Self:
         if self._id is not None:
             raise ValueError("Cannot enter a lease or a lock twice; ask the client for a new one")
-        self._pid, sent_at = os.getpid(), now()
-        request = Request("POST", "/v1/leases", {"ttl": ttl_text(self.ttl)}, is_write=True)
-        self._id = (await self._cluster.call(request)).json()["id"]
-        # A grant that has waited for an election says too little about when the lease ends.
-        if now() - sent_at > self.ttl / 3:
-            sent_at = await self._renew(self._cluster.timeout)
-        self._lost_at = sent_at + 0.9 * self.ttl
+        self._pid = os.getpid()
+        self._lost_at = await self._grant() + 0.9 * self.ttl
         self._renewals = Background(self._keep_alive)
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.revoke()
+
+    async def _grant(self) -> float:
+        """Returns a time from which the lease lasts for its TTL. A lease that expires before that is known is replaced."""
+        deadline = now() + self._cluster.timeout
+        while True:
+            sent_at = now()
+            request = Request("POST", "/v1/leases", {"ttl": ttl_text(self.ttl)}, is_write=True)
+            self._id = (await self._cluster.call(request, deadline - now())).json()["id"]
+            # A grant that has waited for an election says too little about when the lease ends.
+            if now() - sent_at <= self.ttl / 3:
+                return sent_at
+            with contextlib.suppress(LeaseLost):
+                return await self._renew(deadline - now())
 
     async def revoke(self) -> None:
         """Ends the lease. If no server answers, it expires instead. In a child of a fork, this does nothing."""
