@@ -20,7 +20,7 @@ import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
 import { jsonText } from "../output/output.ts";
 import { withBriefClient } from "../with-client.ts";
-import { authorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
+import { byAuthorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 
 /** A revision with more keys is summed up in one line. */
@@ -37,7 +37,7 @@ export const historyCommand = defineCommand({
   keyArguments: 1,
   flags: [
     prefixFlag,
-    authorFlag,
+    byAuthorFlag,
     longFlag,
     {
       name: "since",

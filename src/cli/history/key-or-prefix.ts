@@ -4,7 +4,7 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Flag } from "../context.ts";
 import { decodeArgument } from "../output/output.ts";
 
-export const authorFlag = {
+export const byAuthorFlag = {
   name: "author",
   value: "USER",
   summary: "only the changes of this user; without a key or a prefix, of all keys",

@@ -19,7 +19,7 @@ import type { WantedBackup } from "../snapshot/with-backup.ts";
 import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
-import { authorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
+import { byAuthorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./revert.ts";
 
@@ -39,7 +39,7 @@ export const rollbackCommand = defineCommand({
       value: "POINT",
       summary: "a revision, a time with its zone, or how long ago, such as 10m",
     },
-    authorFlag,
+    byAuthorFlag,
     { name: "only-deleted", summary: "only bring back missing keys, and touch none that exists" },
     ...confirmationFlags,
     ...backupFlags,

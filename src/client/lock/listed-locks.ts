@@ -24,7 +24,7 @@ export async function* listedLocks(
   const seen = new Set<string>();
   for await (const key of contenderKeys(client, prefix)) {
     if (key.lastIndexOf(slash) < Math.max(1, prefix.length)) continue;
-    const name = nameOf(key);
+    const name = lockNameOf(key);
     if (seen.has(toHex(name))) continue;
     seen.add(toHex(name));
     const queue = await readQueue(client, name, bytesMax);
@@ -75,7 +75,7 @@ async function queueAmong(
   let bytes = 0;
   for await (const record of records) {
     if (bytes > bytesMax) return undefined;
-    bytes += sizeOf([record]);
+    bytes += queueBytesOf([record]);
     if (lock.has(record.key, record)) queue.push(record);
   }
   return queue;
@@ -87,17 +87,20 @@ async function* leasedRecords(
   { name }: LockQueue,
 ): AsyncGenerator<ScannedRecord, undefined> {
   for await (const key of client.leases.keys()) {
-    if (!equalBytes(nameOf(key), name) || !/^\/[0-9a-f]{1,16}$/i.test(fromUtf8(key.subarray(name.length))))
+    if (
+      !equalBytes(lockNameOf(key), name) ||
+      !/^\/[0-9a-f]{1,16}$/i.test(fromUtf8(key.subarray(name.length)))
+    )
       continue;
     const [record] = await client.getMany([key]);
     if (record !== undefined) yield record;
   }
 }
 
-export function sizeOf(records: readonly ScannedRecord[]): number {
+export function queueBytesOf(records: readonly ScannedRecord[]): number {
   return records.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-export function nameOf(key: Bytes): Bytes {
+export function lockNameOf(key: Bytes): Bytes {
   return key.subarray(0, key.lastIndexOf(slash));
 }

@@ -1,5 +1,5 @@
 import { compare, operations, type ScannedRecord } from "../../../client/kv-client.ts";
-import { listedLocks, nameOf, sizeOf } from "../../../client/lock/listed-locks.ts";
+import { listedLocks, lockNameOf, queueBytesOf } from "../../../client/lock/listed-locks.ts";
 import { LockQueue } from "../../../client/lock/lock-queue.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
@@ -81,16 +81,16 @@ async function listLocks(call: ApiCall): Promise<HttpResponse> {
   let isIncomplete = false;
   for await (const { queue } of listedLocks(call.client, call.given.prefix ?? emptyBytes, httpListBytesMax)) {
     if (queue === undefined) isIncomplete = true;
-    else page.add(queue, sizeOf(queue));
+    else page.add(queue, queueBytesOf(queue));
     if (page.more) break;
   }
   page.more ||= isIncomplete;
   return page.response(() => ({
     locks: page.rows
-      .sort(([a], [b]) => compareBytes(nameOf(a!.key), nameOf(b!.key)))
+      .sort(([a], [b]) => compareBytes(lockNameOf(a!.key), lockNameOf(b!.key)))
       .map((queue) => {
         const [holder, ...waiters] = queue.map((record) => recordJson(record.key, record));
-        return { ...jsonField("name", nameOf(queue[0]!.key)), holder, waiters };
+        return { ...jsonField("name", lockNameOf(queue[0]!.key)), holder, waiters };
       }),
   }));
 }
