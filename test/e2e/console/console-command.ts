@@ -24,5 +24,10 @@ export async function consoleUrlOf(cluster: Cluster, urls: readonly string[]): P
     cluster.ports.map((_, at) => cluster.address(at)).join(),
   ]);
   followedLinks[origin] = token;
-  return origin;
+  return origin + urls[0].slice(new URL(urls[0]).origin.length);
+}
+
+/** The headers with which a page calls the API at this URL. */
+export function headersFor(url: string): Record<string, string> {
+  return isViaCommand ? { Authorization: `Bearer ${followedLinks[new URL(url).origin]}` } : {};
 }

@@ -7,8 +7,8 @@ import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
-import { consoleUrlOf, isViaCommand } from "./console-command.ts";
+import { chromiumPath, flawsOf, followedLinks, launchBrowser } from "./browser.ts";
+import { consoleUrlOf, headersFor, isViaCommand } from "./console-command.ts";
 import { consolePages, startExampleCluster } from "./example-cluster.ts";
 
 // Goal: a person can do in a real browser what the manual says, against three servers of the binary. The tests share
@@ -26,6 +26,8 @@ let url: string;
 const surprises: string[] = [];
 
 const startedMs = Date.now();
+/** The page of `kvraft console` must first ask who the user is, as that of a server with authentication must. */
+const dataRequests = isViaCommand ? /\/v1\/(?!auth)/ : "**/v1/**";
 
 const press = (key: string) => page.keyboard.press(key);
 const click = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
@@ -441,7 +443,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
   test("a link to a key asks for all its data at once, and a silent server does not leave the page empty", async () => {
     await using tab = await tabWithStoppedClock();
     const asked: string[] = [];
-    await tab.route("**/v1/**", (route) => void asked.push(new URL(route.request().url()).pathname));
+    await tab.route(dataRequests, (route) => void asked.push(new URL(route.request().url()).pathname));
     await tab.goto(`${url}#keys?key=config/flags/dark-mode`);
     await until("five requests", () => asked.length >= 5);
     const key = Buffer.from("config/flags/dark-mode").toString("hex");
@@ -472,8 +474,8 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
 
   test("a shortcut works before the page has appeared", async () => {
     await using tab = await tabWithStoppedClock();
-    await tab.route("**/v1/**", () => {});
-    await tab.goto(`${url}#keys`);
+    await tab.route(dataRequests, () => {});
+    await Promise.all([isViaCommand && tab.waitForRequest(dataRequests), tab.goto(`${url}#keys`)]);
     await tab.keyboard.type("/net");
     expect(await tab.evaluate<string>("document.activeElement.value")).toBe("net");
   });
@@ -502,7 +504,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await using tab = await browser.newPage();
     await tab.addInitScript(`for (const name of ["localStorage", "sessionStorage"])
       Object.defineProperty(window, name, { get() { throw new DOMException("denied", "SecurityError"); } })`);
-    await tab.goto(url);
+    await tab.goto(isViaCommand ? `${url}#token=${followedLinks[new URL(url).origin]}` : url);
     await tab.waitForSelector(consolePages.cluster[1]);
     await tab.keyboard.press("t");
     expect(await tab.evaluate<string>("document.documentElement.style.colorScheme")).toBe("dark");
@@ -512,7 +514,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await using tab = await browser.newPage();
     await tab.goto(`${url}#keys?key=greeting`);
     await tab.getByRole("button", { name: "Edit" }).click();
-    await tab.route("**/v1/**", (route) =>
+    await tab.route(dataRequests, (route) =>
       route.fulfill({ contentType: "text/html", body: "<h1>Sign in</h1>" }),
     );
     await tab.getByRole("button", { name: "Save" }).click();
@@ -587,7 +589,8 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await other.evaluate(`fetch("${url}v1/txn", ${JSON.stringify(request)}).catch(() => {})`);
     await other.close();
     expect(await client.get("forged")).toBeUndefined();
-    await page.evaluate(`fetch("${url}v1/txn", ${JSON.stringify(request)})`);
+    const own = isViaCommand ? { ...request, mode: "same-origin", headers: headersFor(url) } : request;
+    await page.evaluate(`fetch("${url}v1/txn", ${JSON.stringify(own)})`);
     expect(await client.get("forged")).toBe("1");
   });
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { hostname } from "node:os";
 import { until } from "../../support/wait.ts";
 import { chromiumPath, flawsOf } from "./browser.ts";
+import { headersFor } from "./console-command.ts";
 import { OpenConsole } from "./open-console.ts";
 import type { TeamTab } from "./team-tab.ts";
 
@@ -117,7 +118,7 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
     }
     const grantsOf = async (tab: TeamTab, role: string) => {
       await tab.page.waitForSelector("dialog", { state: "detached" });
-      const { roles } = await (await fetch(`${site.url}/v1/roles`)).json();
+      const { roles } = await (await fetch(`${site.url}/v1/roles`, { headers: headersFor(site.url) })).json();
       return roles.find(({ name }) => name === role).permissions;
     };
 
