@@ -110,7 +110,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
       this.#attempt();
     };
     if (hello.role === "client" && env.net.credentials?.tls !== undefined)
-      awaitHandshakeTurn(this.#scope, begin);
+      awaitHandshakeTurn(this.#scope, this.#name, begin);
     else begin();
   }
 

@@ -13,18 +13,22 @@ const turnsMax = 32;
 const turnTicks = 5;
 const tickMs = 10;
 
-const waiting = new Set<() => void>();
+/** The servers take turns, so that the dials to one that hangs do not delay those to the others. */
+const waitingByServer = new Map<string, Set<() => void>>();
 let turns = 0;
 
 /** Calls `begin`, at once if a turn is free, unless `scope` closes first. The dial must close `scope` when it ends. */
-export function awaitHandshakeTurn(scope: Scope, begin: () => void): void {
+export function awaitHandshakeTurn(scope: Scope, server: string, begin: () => void): void {
   const take = (): void => {
     hold(scope);
     begin();
   };
   if (turns < turnsMax) return take();
-  waiting.add(take);
-  scope.onClose(() => waiting.delete(take));
+  const waiting = waitingByServer.get(server) ?? new Set();
+  waitingByServer.set(server, waiting.add(take));
+  scope.onClose(() => {
+    if (waiting.delete(take) && waiting.size === 0) waitingByServer.delete(server);
+  });
 }
 
 function hold(scope: Scope): void {
@@ -40,8 +44,12 @@ function hold(scope: Scope): void {
 
 function pass(): void {
   turns--;
+  const [first] = waitingByServer;
+  if (first === undefined) return;
+  const [server, waiting] = first;
   const [next] = waiting;
-  if (next === undefined) return;
-  waiting.delete(next);
-  next();
+  waiting.delete(next!);
+  waitingByServer.delete(server);
+  if (waiting.size > 0) waitingByServer.set(server, waiting);
+  next!();
 }

@@ -4,7 +4,7 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 /** Dials to a server that answers only when a test refuses one of `attempts`. */
-function crowd(count: number, { role = "client", tls = () => ({}) } = {}) {
+function crowd(count: number, { role = "client", tls = () => ({}), portOf = (at) => at } = {}) {
   const clock = new ManualClock();
   const [attempts, endsMs] = [new Map<number, () => void>(), [] as number[]];
   const connect = (_, port, __, failed) => {
@@ -13,8 +13,16 @@ function crowd(count: number, { role = "client", tls = () => ({}) } = {}) {
   };
   const env = { clock, net: { connect, credentials: { tls: tls ?? undefined } } };
   const hello = makeHello({ clusterId: noId, nodeId: noId, role, purpose: "client" });
-  const dials = Array.from({ length: count }, (_, port) =>
-    dial(env, { host: "db", port }, hello, 2000, {}, {}, () => (endsMs[port] = clock.monotonicMs())),
+  const dials = Array.from({ length: count }, (_, at) =>
+    dial(
+      env,
+      { host: "db", port: portOf(at) },
+      hello,
+      2000,
+      {},
+      {},
+      () => (endsMs[at] = clock.monotonicMs()),
+    ),
   );
   const cancel = () => {
     for (const each of dials) each.cancel();
@@ -35,6 +43,12 @@ test("a server that hangs holds a turn for 50 ms, and each deadline begins with 
   using all = crowd(100);
   all.clock.run(5000);
   expect([0, 31, 32, 64, 99].map((at) => all.endsMs[at])).toEqual([2000, 2000, 2050, 2100, 2150]);
+});
+
+test("the dials to a server that hangs do not keep a dial to another one waiting", () => {
+  using all = crowd(1000, { portOf: (at) => (at === 999 ? 2 : 1) });
+  all.clock.run(50);
+  expect([...all.attempts.keys()]).toEqual([1, 2]);
 });
 
 test("a busy process keeps its turns for several iterations, however long they take", () => {
