@@ -235,3 +235,18 @@ def test_a_watch_that_is_polled_keeps_its_connection(relay):
             assert events._connection is connection
 
     asyncio.run(main())
+
+
+def test_a_watch_that_is_polled_faster_than_it_connects_resumes(relay):
+    async def main():
+        async with kvraft.aio.connect(f"http://{relay.address}") as db, db.watch("polled") as events:
+            await db.put("polled", "1")
+            await anext(events)
+            events._disconnect()
+            await db.put("polled", "2")
+            relay.rate = 2_000
+            for _ in range(1_000):
+                with contextlib.suppress(TimeoutError):
+                    return await asyncio.wait_for(anext(events), 0.02)
+
+    assert asyncio.run(main()).record.text == "2"

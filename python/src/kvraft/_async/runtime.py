@@ -202,6 +202,29 @@ async def finish(run: Callable[[], Coroutine[None, None, None]]) -> None:
     task.result()
 
 
+class Resumable:
+    """Runs a function that goes on when its caller is cancelled. The next call then waits for that run."""
+
+    def __init__(self, run: Callable[[], Coroutine[None, None, None]]) -> None:
+        self._run = run
+        self._task: asyncio.Task[None] | None = None
+
+    async def __call__(self) -> None:
+        if self._task is None or self._task.cancelled():
+            self._task = asyncio.create_task(self._run(), name="kvraft")
+            # A caller may never come back for the error.
+            self._task.add_done_callback(lambda done: done.cancelled() or done.exception())
+        task = self._task
+        await asyncio.wait([task])
+        self._task = None
+        if not task.cancelled():
+            task.result()
+
+    def cancel(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+
+
 class Signal:
     """Set once, and awaited by any number of tasks."""
 

@@ -148,6 +148,19 @@ def finish(run: Callable[[], None]) -> None:
     run()
 
 
+class Resumable:
+    """Nothing cancels a thread, so this only calls the function."""
+
+    def __init__(self, run: Callable[[], None]) -> None:
+        self._run = run
+
+    def __call__(self) -> None:
+        self._run()
+
+    def cancel(self) -> None:
+        pass
+
+
 class Signal:
     """Set once, and awaited by any number of threads."""
 

@@ -10,7 +10,7 @@ from .._http import NoAnswer, TimedOut
 from .._records import Event, event_of
 from .._values import Query
 from .cluster import Cluster, Request
-from .runtime import Cancelled, Connection, sleep
+from .runtime import Cancelled, Connection, Resumable, sleep
 
 _SILENCE_MAX = 18
 """A member sends its progress every 15 s."""
@@ -28,6 +28,8 @@ class Watch:
         self._events: deque[Event | Error] = deque()
         self._unparsed = bytearray()
         self._connection: Connection | None = None
+        self._connect = Resumable(self._open)
+        """A reader that polls may be cancelled sooner than a connection is made."""
         self._is_open = False
         self._is_reading = False
         self._was_entered = False
@@ -56,6 +58,7 @@ class Watch:
     def close(self) -> None:
         """Ends the iteration, also one that waits in another thread or task."""
         self._is_open = False
+        self._connect.cancel()
         connection = self._connection
         if connection is not None and self._is_reading:
             connection.interrupt()
@@ -94,13 +97,16 @@ class Watch:
         assert isinstance(event, Event)
         return event
 
+    def _open(self) -> None:
+        headers = {} if self._position is None else {"Last-Event-ID": self._position}
+        request = Request("GET", "/v1/watch", self._query, headers=headers, streams=True)
+        _, self._connection = self._cluster.open(request)
+
     def _advance(self) -> None:
         self._is_reading = True
         try:
             if self._connection is None:
-                headers = {} if self._position is None else {"Last-Event-ID": self._position}
-                request = Request("GET", "/v1/watch", self._query, headers=headers, streams=True)
-                _, self._connection = self._cluster.open(request)
+                self._connect()
             elif not self._is_open or self._cluster.is_closed:
                 self._disconnect()
             elif not self._parse(self._connection.read(_SILENCE_MAX)):
