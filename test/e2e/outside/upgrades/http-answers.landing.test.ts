@@ -143,6 +143,13 @@ test(`the HTTP API answers as ${previousRelease} does, also as its follower (SEE
       ).toEqual([400, 400]);
       return others[0];
     }
+    // The changelog says that these messages now name the key and the bound.
+    if (request.path.startsWith("/v1/txn") && /"Err(NotNumber|OutOfBounds|Overflow)"/.test(wanted.body)) {
+      const messageIn = ({ body }: Answer): string => JSON.stringify(JSON.parse(body).error.message);
+      expect(messageIn(others[0]), what).toContain("at the key");
+      for (const [at, answer] of others.entries())
+        others[at] = { ...answer, body: answer.body.replace(messageIn(answer), () => messageIn(wanted)) };
+    }
     for (const [at, answer] of others.entries())
       expect(answer, `${targets[at + 1].name}, ${what}`).toEqual(wanted);
     known.revision = Math.max(known.revision, Number(wanted.headers["kvraft-revision"] ?? 0));
