@@ -5,6 +5,7 @@
  * - Never before its time is over, whatever happens to the leader. Only a snapshot, or the end of the write's own member, is
  *   an excuse.
  * - Not even then, if its member has long been connected to a leader that closes attempts, and has applied that leader's log.
+ *   A member repeats only what a closed connection has lost, so a frame that vanishes from an open one is an excuse.
  */
 
 import { assert } from "../../../src/lib/assert.ts";
@@ -13,6 +14,7 @@ import type { Replica } from "../../../src/replica/replica.ts";
 import { Node } from "../../../src/server/node.ts";
 import { RequestProcessor } from "../../../src/service/request-processor.ts";
 import { closedAttemptsLevel, tagLevel } from "../../../src/wire/feature-level.ts";
+import { FrameSorter } from "./frame-sorter.ts";
 import { wrap } from "./wrap.ts";
 
 /** Enough for the round trips that close an attempt and repeat it, on any link that does not count as silent. */
@@ -76,7 +78,7 @@ wrap(RequestProcessor, "proposeOwn", function (proposeOwn, caller, command, byte
   if (origin !== undefined && isWrite && origin.replica.machine.featureLevel >= tagLevel) {
     const { clock, driver } = origin.replica;
     const deadlineMs = clock.monotonicMs() + caller.remainingMs;
-    const [{ snapshots }, { unknown }] = [driver.meter, caller];
+    const [{ snapshots }, { unknown }, { vanishedCalls }] = [driver.meter, caller, FrameSorter];
     caller.unknown = (text: string): void => {
       if (!origin.isStopped && driver.meter.snapshots === snapshots) {
         assert(
@@ -84,7 +86,9 @@ wrap(RequestProcessor, "proposeOwn", function (proposeOwn, caller, command, byte
           `a write without a session fails only when its time is over: ${text}`,
         );
         assert(
-          Math.min(origin.reachedMs, caller.remainingMs) < recoveryMs || !origin.isInStep,
+          Math.min(origin.reachedMs, caller.remainingMs) < recoveryMs ||
+            !origin.isInStep ||
+            FrameSorter.vanishedCalls > vanishedCalls,
           `a write without a session does not fail once its member reaches the leader again: ${text}`,
         );
       }

@@ -11,6 +11,8 @@ import { between, type Sky } from "./sky.ts";
  * passes unchanged.
  */
 export class FrameSorter {
+  /** How many requests and replies of all runs have vanished from a stream that goes on. TCP never does that. */
+  static vanishedCalls = 0;
   isRaw = false;
   readonly #sky: Sky;
   readonly #late: (frame: Bytes, lateMs: number) => void;
@@ -90,6 +92,8 @@ export class FrameSorter {
     if (isSubject && !isLost) this.#meetWeather(kind !== frameKind.request);
     if (this.#isPassed) this.#sky.counts.delivered++;
     else if (this.#copy === undefined) this.#sky.counts.lost++;
+    if (isSubject && kind !== frameKind.message && !this.#isPassed && this.#copy === undefined)
+      FrameSorter.vanishedCalls++;
     return true;
   }
 
