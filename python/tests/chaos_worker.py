@@ -35,6 +35,10 @@ def plant(fault):
     lease = importlib.import_module(f"{package}.leases").Lease
     watch = importlib.import_module(f"{package}.watch").Watch
     disconnect = watch._disconnect
+    client = Blocking if form == "aio" else kvraft.Client
+
+    def increment_or_pretend(self, key):
+        return 1 if choices.random() < 0.01 else self.txn(then=[kvraft.increment(key)]).results[0]
 
     def forget_position(self):
         disconnect(self)
@@ -43,10 +47,8 @@ def plant(fault):
     match fault:
         case "repeat-in-new-session":
             Session.header = property(lambda self: f"{Session(0).name}, 1, {self.born_ms}")
-        case "number-used-twice":
-            Session.following = lambda self: Session(
-                self.born_ms, self.name, self.number + choices.choice([0, 1])
-            )
+        case "failure-taken-for-success":
+            client.increment = increment_or_pretend
         case "loss-not-reported":
             lease.lost = property(lambda _: False)
         case "watch-resumes-at-present":
@@ -110,6 +112,8 @@ writers = [start(work) for work in (count, count, hold)]
 sys.stdin.read()
 stop.set()
 for writer in writers:
-    writer.join()
+    writer.join(120)
+    if writer.is_alive():
+        tell("failure", text="a call hangs")
 db.put(f"counted/end/{seed}", "")
 follower.join(60)

@@ -21,7 +21,7 @@ const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 1_000_000_
 const forms = ["sync", "aio", "sync", "aio"];
 const checkOfPlanted = {
   "repeat-in-new-session": "doubled",
-  "number-used-twice": "lost",
+  "failure-taken-for-success": "lost",
   "loss-not-reported": "two holders",
   "watch-resumes-at-present": "missed event",
 };
