@@ -32,7 +32,7 @@ def tell(kind, **fields):
 
 def plant(fault):
     package = "kvraft._sync" if form == "sync" else "kvraft._async"
-    lease = importlib.import_module(f"{package}.leases").Lease
+    lock = importlib.import_module(f"{package}.leases").Lock
     watch = importlib.import_module(f"{package}.watch").Watch
     disconnect = watch._disconnect
     client = Blocking if form == "aio" else kvraft.Client
@@ -50,7 +50,7 @@ def plant(fault):
         case "failure-taken-for-success":
             client.increment = increment_or_pretend
         case "loss-not-reported":
-            lease.lost = property(lambda _: False)
+            lock.lost = property(lambda _: False)
         case "watch-resumes-at-present":
             watch._disconnect = forget_position
         case _:

@@ -144,6 +144,7 @@ describe("the flags of the commands", () => {
     get: "prefix default",
     list: "prefix start after",
     history: "prefix",
+    locks: "prefix",
     watch: "prefix start",
     export: "prefix start",
     import: "prefix ignore-field",
