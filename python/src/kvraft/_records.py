@@ -83,7 +83,8 @@ def record_of_headers(key: bytes, value: bytes, headers: Mapping[str, str]) -> R
 
 def event_of(fields: dict[str, Any]) -> Event:
     record = record_of(fields) if fields["type"] == "put" else None
-    return Event(fields["type"], fields["revision"], field_bytes(fields, "key"), record)
+    key = field_bytes(fields, "key") if record is None else record.key
+    return Event(fields["type"], fields["revision"], key, record)
 
 
 def result_of(fields: dict[str, Any] | None) -> Record | int | None:

@@ -134,18 +134,22 @@ class Watch:
         self._unparsed += received
         end = self._unparsed.rfind(b"\n\n", searched)
         events, position, goes_on = self._events.copy(), self._position, len(received) > 0
-        for block in self._unparsed.take_bytes(end + 2).split(b"\n\n")[:-1] if end >= 0 else ():
-            fields = {name: text for name, _, text in (line.partition(b": ") for line in block.split(b"\n"))}
-            if fields.get(b"event") == b"failure":
-                error = error_of(json.loads(fields[b"data"])["error"])
+        texts = self._unparsed.take_bytes(end + 2).decode().split("\n\n")[:-1] if end >= 0 else []
+        blocks = [dict([line.split(": ", 1) for line in text.split("\n")]) for text in texts]
+        # One call of the parser for all events is cheaper than a call for each.
+        for fields, data in zip(
+            blocks, json.loads(f"[{','.join([each['data'] for each in blocks])}]"), strict=True
+        ):
+            if fields.get("event") == "failure":
+                error = error_of(data["error"])
                 # After the end of a token or a member, the next request finds out whether the watch can go on.
                 if error.outcome != "not-done" and error.code != "ErrUnauthenticated":
                     events.append(error)
                 goes_on = False
                 break
-            if b"event" not in fields:
-                events.append(event_of(json.loads(fields[b"data"])))
-            position = fields[b"id"].decode()
+            if "event" not in fields:
+                events.append(event_of(data))
+            position = fields["id"]
         # No signal's handler runs within this assignment, so Ctrl-C cannot make an event come twice.
         self._events, self._position = events, position
         return goes_on
