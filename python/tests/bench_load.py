@@ -22,7 +22,7 @@ if kind == "etcd":
     db = pyetcd.client(**settings, grpc_options=[("grpc.max_receive_message_length", -1)])
 
     def put_many(items):
-        db.transaction([], [db.transactions.put(*item) for item in items.items()])
+        db.transaction([], [db.transactions.put(*item) for item in items.items()], [])
 
     def scan():
         return db.get_prefix("scan/")

@@ -32,7 +32,7 @@ def tell(kind, **fields):
 
 def plant(fault):
     package = "kvraft._sync" if form == "sync" else "kvraft._async"
-    lock = importlib.import_module(f"{package}.leases").Lock
+    leases = importlib.import_module(f"{package}.leases")
     watch = importlib.import_module(f"{package}.watch").Watch
     disconnect = watch._disconnect
     client = Blocking if form == "aio" else kvraft.Client
@@ -49,8 +49,9 @@ def plant(fault):
             Session.header = property(lambda self: f"{Session(0).name}, 1, {self.born_ms}")
         case "failure-taken-for-success":
             client.increment = increment_or_pretend
-        case "loss-not-reported":
-            lock.lost = property(lambda _: False)
+        case "early-expiry-not-reported":
+            leases.Lock.lost = property(lambda _: False)
+            leases.ttl_text = lambda ttl: f"{round(250 * ttl)}ms"
         case "watch-resumes-at-present":
             watch._disconnect = forget_position
         case _:

@@ -22,7 +22,7 @@ const forms = ["sync", "aio", "sync", "aio"];
 const checkOfPlanted = {
   "repeat-in-new-session": "doubled",
   "failure-taken-for-success": "lost",
-  "loss-not-reported": "two holders",
+  "early-expiry-not-reported": "two holders",
   "watch-resumes-at-present": "missed event",
 };
 
