@@ -74,7 +74,7 @@ async function run(prng, faults, planted = []) {
   });
   const texts = Promise.all(workers.map(({ stdout }) => stdout.text()));
   const client = cluster.client({ timeoutMs: 60_000 });
-  const read = async (key) => Number(await client.getJson(key));
+  const read = async (key) => (await client.getJson(key)) ?? 0;
   const menu = [...quickProcessFaults, ...partitions, pauseOf(workers)];
   const [nodes, statistics, over] = [new Nodes(cluster), new FaultStatistics(menu), new AbortController()];
   await new FaultTrack({
