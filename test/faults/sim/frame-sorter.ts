@@ -11,7 +11,7 @@ import { between, type Sky } from "./sky.ts";
  * passes unchanged.
  */
 export class FrameSorter {
-  /** How many requests and replies of all runs have vanished from a stream that goes on. TCP never does that. */
+  /** How many requests and replies the weather of all runs has taken from an open stream. TCP never does that. */
   static vanishedCalls = 0;
   isRaw = false;
   readonly #sky: Sky;
@@ -89,11 +89,12 @@ export class FrameSorter {
     this.#left = frameHeaderBytes + length;
     const kind = bytes[at + 8];
     const isSubject = kind === frameKind.request || kind === frameKind.reply || kind === frameKind.message;
-    if (isSubject && !isLost) this.#meetWeather(kind !== frameKind.request);
+    if (isSubject && !isLost) {
+      this.#meetWeather(kind !== frameKind.request);
+      if (kind !== frameKind.message && !this.#isPassed && !this.#copy) FrameSorter.vanishedCalls++;
+    }
     if (this.#isPassed) this.#sky.counts.delivered++;
     else if (this.#copy === undefined) this.#sky.counts.lost++;
-    if (isSubject && kind !== frameKind.message && !this.#isPassed && this.#copy === undefined)
-      FrameSorter.vanishedCalls++;
     return true;
   }
 
