@@ -113,7 +113,7 @@ async function quota(cluster) {
 }
 
 async function queue(cluster) {
-  const [recipe] = /^\/\/ queue\.ts\n.*?(?=^```)/ms.exec(readFileSync(join(root, "docs/recipes.md"), "utf8"));
+  const recipe = readFileSync(join(root, "docs/recipes/queue.ts"), "utf8");
   const program = join(temporaryDirectory(), "queue.ts");
   const paths = { "kvraft-client": "dist/library/client/kv-client.js", zod: "node_modules/zod/index.js" };
   writeFileSync(

@@ -1,6 +1,6 @@
 /**
  * Measures kvraft and other stores in turns.
- * docs/reference/benchmarks.md describes the method.
+ * test/bench/README.md describes the method.
  * The tables go to stdout, and each single measurement goes to stderr.
  *
  * @benchmark kvraft interleaved with other stores (needs Go 1.27 and redis-server; a missing store is skipped):

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -13,8 +13,8 @@ import { root, run, runtimes } from "../package/run.ts";
 import { bundle, deno, tools } from "./application-tools.ts";
 import { previousRelease, programOf } from "./release-programs.ts";
 
-// Goal: the programs of docs/recipes.md compile as strict TypeScript against the installed kvraft-client, and do what the
-// page says, on each runtime and in each bundler.
+// Goal: the programs of docs/recipes compile as strict TypeScript against the installed kvraft-client, and do what their
+// comments say, on each runtime and in each bundler.
 
 const { node, bun } = runtimes;
 const project = new Project();
@@ -30,13 +30,15 @@ const ways = {
 beforeAll(async () => {
   await project.installClient();
   project.linkFrom(tools, "zod", "valibot", "arktype", "vitest", "@types/node");
-  const page = readFileSync(join(root, "docs/recipes.md"), "utf8").replace(
-    '"--detach"',
-    `$&, "--port", "${freePorts(1)[0]}"`,
-  );
-  const files = Array.from(page.matchAll(/^```ts\n(\/\/ (\S+)\n.*?)^```/gms), ([, text, name]) =>
-    project.write(name, text),
-  );
+  const recipes = join(root, "docs/recipes");
+  const files = readdirSync(recipes)
+    .filter((name) => name.endsWith(".ts"))
+    .map((name) =>
+      project.write(
+        name,
+        readFileSync(join(recipes, name), "utf8").replace('"--detach"', `$&, "--port", "${freePorts(1)[0]}"`),
+      ),
+    );
   for (const name of ["schemas.ts", "transact.ts"])
     files.push(project.write(name, readFileSync(join(root, "test/e2e/package/programs", name), "utf8")));
   const strict = ["--strict", "--exactOptionalPropertyTypes", "--noUncheckedIndexedAccess", "--skipLibCheck"];

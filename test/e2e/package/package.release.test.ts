@@ -32,7 +32,7 @@ afterAll(cleanUp);
 /** The marked programs of the documentation. The block after each one has its output. */
 const documented = [
   "README.md",
-  "docs/library.md",
+  "docs/javascript.md",
   "docs/reference/client.md",
   "docs/reference/coordination.md",
   "ops/package/client-readme.md",
