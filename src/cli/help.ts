@@ -96,7 +96,8 @@ function summaryTable(commands: readonly Command[]): string[] {
 
 export const endpointsHelp = [
   "Without --endpoints, kvraft takes the servers from the first of these that exists: the file of --config, the variable",
-  "KVRAFT_ENDPOINTS, ./kvraft.client.yml, ~/.config/kvraft/client.yml, and 127.0.0.1:5001 to 5003.",
+  "KVRAFT_URL or KVRAFT_ENDPOINTS, ./kvraft.client.yml, ~/.config/kvraft/client.yml, the configuration of a secure",
+  "server on this machine, and 127.0.0.1:5001 to 5003.",
 ];
 
 export const exitStatusHelp = [

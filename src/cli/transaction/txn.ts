@@ -45,7 +45,7 @@ export const txnCommand: Command = {
     "the lines, then end.",
     "",
     "Each operation prints what the command with its name prints, and get also prints the key. A program can give the",
-    "transaction as JSON, and get the result with -o json. docs/reference/cli.md describes both.",
+    "transaction as JSON, and get the result with -o json. docs/command-line.md describes both.",
     "",
     "Exit status:",
     "  0  the conditions are true, and the changes are made",

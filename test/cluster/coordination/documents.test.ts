@@ -5,9 +5,11 @@ import { namedTestsOf, problemsOf } from "../../faults/named-tests.ts";
 import { onStage } from "./stage.ts";
 
 test(
-  "the program in docs/watch.md runs",
+  "the sample of leases and locks in docs/javascript.md runs",
   onStage(async ({ client }) => {
-    const [, code] = /```js\n(.*?)```/s.exec(readFileSync("docs/watch.md", "utf8"))!;
+    const [, code] = /^## Leases, locks.*?```js\n(.*?)```/ms.exec(
+      readFileSync("docs/javascript.md", "utf8"),
+    )!;
     const run = new Function("client", "operations", "console", `return (async () => { ${code} })();`);
     const printed: unknown[] = [];
     await run(client, operations, { log: (value: unknown) => printed.push(value) });

@@ -34,7 +34,6 @@ const documented = [
   "README.md",
   "docs/javascript.md",
   "docs/reference/client.md",
-  "docs/reference/coordination.md",
   "ops/package/client-readme.md",
 ].flatMap((page) => {
   const text = readFileSync(join(root, page), "utf8");

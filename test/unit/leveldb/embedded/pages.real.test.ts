@@ -12,22 +12,19 @@ const modules: Record<string, string> = {
   "classic-level": resolve("node_modules/classic-level"),
 };
 
-test.each(["docs/level.md", "docs/reference/embedded.md"])(
-  "the embedded examples of %s print what it shows",
-  async (page) => {
-    const programs = [...readFileSync(page, "utf8").matchAll(/```ts\n([^`]*"kvraft\/level[\s\S]*?)```/g)];
-    expect(programs.length).toBeGreaterThan(0);
-    const cwd = temporaryDirectory();
-    for (const [, program] of programs) {
-      writeFileSync(
-        `${cwd}/example.ts`,
-        program!.replace(/from "(.*)"/g, (_, name) => `from "${modules[name] ?? name}"`),
-      );
-      const child = track(
-        Bun.spawn([process.execPath, "example.ts"], { cwd, stderr: "inherit", env: { NO_COLOR: "1" } }),
-      );
-      const shown = [...program!.matchAll(/console\.log.* \/\/ (.*\n)/g)].map(([, line]) => line).join("");
-      expect([await child.stdout.text(), await child.exited]).toEqual([shown, 0]);
-    }
-  },
-);
+test.each(["docs/level.md"])("the embedded examples of %s print what it shows", async (page) => {
+  const programs = [...readFileSync(page, "utf8").matchAll(/```ts\n([^`]*"kvraft\/level[\s\S]*?)```/g)];
+  expect(programs.length).toBeGreaterThan(0);
+  const cwd = temporaryDirectory();
+  for (const [, program] of programs) {
+    writeFileSync(
+      `${cwd}/example.ts`,
+      program!.replace(/from "(.*)"/g, (_, name) => `from "${modules[name] ?? name}"`),
+    );
+    const child = track(
+      Bun.spawn([process.execPath, "example.ts"], { cwd, stderr: "inherit", env: { NO_COLOR: "1" } }),
+    );
+    const shown = [...program!.matchAll(/console\.log.* \/\/ (.*\n)/g)].map(([, line]) => line).join("");
+    expect([await child.stdout.text(), await child.exited]).toEqual([shown, 0]);
+  }
+});
