@@ -170,7 +170,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will soon have no memory left."
           description: "Raise its memory limit, or revoke leases. kvraft_memory_bytes shows what holds the memory."
-          runbook: "docs/reference/monitoring.md#memory-grows"
+          runbook: "docs/monitoring.md#memory-grows"
 
       - alert: KvraftWatchesNearLimit
         expr: kvraft_condition{code="WatchesNearLimit"} == 1
@@ -179,7 +179,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will soon refuse new watches."
           description: "An application may leak watches. kvraft top names the client that has the most."
-          runbook: "docs/reference/monitoring.md#watches-end"
+          runbook: "docs/monitoring.md#watches-end"
 
       - alert: KvraftDiskLow
         expr: kvraft_condition{code="DiskLow"} == 1
@@ -390,7 +390,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} takes no writes, and does not follow its successor."
           description: "Finish or abort the promotion, or give this cluster the setting standby.of."
-          runbook: "docs/reference/standby.md#a-fenced-cluster"
+          runbook: "docs/standby.md#a-fenced-cluster"
 
       - alert: KvraftRevocationListExpires
         expr: kvraft_crl_expiry_timestamp_seconds - time() < 2 * 86400
@@ -399,7 +399,7 @@ groups:
         annotations:
           summary: "The revocation list of {{ $labels.use }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           description: "Replace the file crl. With crlCheck: strict, an expired list refuses every certificate of its CA."
-          runbook: "docs/reference/monitoring.md#logins-are-refused"
+          runbook: "docs/monitoring.md#logins-are-refused"
 
       - alert: KvraftCertificateExpires
         expr: kvraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -408,7 +408,7 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.use }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           description: "Replace the file, and send SIGHUP to the server."
-          runbook: "docs/reference/monitoring.md#logins-are-refused"
+          runbook: "docs/monitoring.md#logins-are-refused"
 
       - alert: KvraftRejoinWaits
         expr: kvraft_rejoining == 1
@@ -417,7 +417,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no usable data directory, and has not replaced its member."
           description: "Run kvraft status to see what it waits for."
-          runbook: "docs/reference/members.md#how-a-server-rejoins"
+          runbook: "docs/members.md#how-a-server-rejoins"
 
       - alert: KvraftRejoined
         expr: kvraft_rejoins_last_day > 0
@@ -426,7 +426,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has replaced a lost or corrupt data directory."
           description: "Its log says why. Check the disk, and delete the directory set-aside."
-          runbook: "docs/reference/members.md#how-a-server-rejoins"
+          runbook: "docs/members.md#how-a-server-rejoins"
 
       - alert: KvraftDamaged
         expr: kvraft_damaged == 1

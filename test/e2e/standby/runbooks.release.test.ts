@@ -11,13 +11,14 @@ afterAll(cleanUp);
 
 /** Returns the sections of a page by their titles. */
 function sectionsOf(page: string): Record<string, string> {
-  const sections = readFileSync(join(root, "docs/reference", page), "utf8")
+  const sections = readFileSync(join(root, "docs", page), "utf8")
     .split(/^#+ /m)
     .slice(1);
   return Object.fromEntries(sections.map((text) => [text.slice(0, text.indexOf("\n")), text]));
 }
 
-const [incidents, standby, tls] = ["incidents.md", "standby.md", "tls.md"].map(sectionsOf);
+const [standby, tls, erasing] = ["standby.md", "reference/tls.md", "reference/erasing.md"].map(sectionsOf);
+const incidents = { ...sectionsOf("reference/incidents.md"), "Purge a secret": erasing["Purge a secret"] };
 const stepsOf = (text: string) => consoleBlocks(text).flat();
 const sessionOf = (text: string) => consoleBlocks(text, "shell-session").flat();
 

@@ -8,9 +8,7 @@ import { previousRelease, programOf } from "../release-programs.ts";
 afterAll(cleanUp);
 
 test("the commands of Upgrade and rollback print what the page shows", async () => {
-  const pages = ["docs/upgrades.md", "docs/reference/upgrades.md"];
-  const texts = await Promise.all(pages.map((page) => Bun.file(`${root}/${page}`).text()));
-  const blocks = texts.flatMap((text) => consoleBlocks(text, "shell-session"));
+  const blocks = consoleBlocks(await Bun.file(`${root}/docs/upgrades.md`).text(), "shell-session");
   expect(blocks).toHaveLength(6);
   const before = [
     `old=${await programOf(previousRelease)} new=${binary}`,
