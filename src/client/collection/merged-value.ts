@@ -4,10 +4,12 @@
  */
 import { shown } from "../arguments/given-options.ts";
 import { isObject, type Json, jsonOf, partOf } from "../json-values.ts";
+import { pathOf } from "./field-tests.ts";
 import { hasMovedObject } from "./moved-objects.ts";
 import { isSameJson, outputFor } from "./output-json.ts";
+import { placesReadBy } from "./read-fields.ts";
 import type { StandardSchema } from "./schema.ts";
-import { pathOf, placesReadBy, strippedFieldsOf } from "./stripped-fields.ts";
+import { strippedFieldsOf } from "./stripped-fields.ts";
 import { dropOf, secondTransform, transformsAgain, unaskedChange } from "./write-back.ts";
 
 /**

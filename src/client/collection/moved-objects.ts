@@ -3,8 +3,8 @@
  * stored data behind, or give it that of another object. A spread leaves no trace of its source, so the values are compared.
  */
 import { isContainer, isObject, type Json, partOf } from "../json-values.ts";
+import { pathOf } from "./field-tests.ts";
 import { canonicalTextOf, isSameJson } from "./output-json.ts";
-import { pathOf } from "./stripped-fields.ts";
 import { unaskedChange } from "./write-back.ts";
 
 /** A part of a value: as it was stored, as it was read, as the program has given it, and as it will be stored. */

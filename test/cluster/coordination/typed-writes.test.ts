@@ -607,19 +607,72 @@ test(
   }),
 );
 
-test.each([(value) => ({ ...value }), (value) => structuredClone(value)])(
-  "a preprocess that copies an object reads all its fields, so they are stored unless the object is strict: %#",
-  (copy) =>
-    onStage(async ({ client }) => {
-      const body = { nick: "al", password: "p" };
-      const put = (schema) => client.collection("a/", schema).put("1", body);
-      await put(z.preprocess(copy, z.object({ nick: z.string() })));
-      expect(await client.getJson("a/1")).toEqual(body);
-      await put(z.object({ nick: z.preprocess((nick) => nick, z.string()) }));
-      expect(await client.getJson("a/1")).toEqual({ nick: "al" });
-      const strict = z.preprocess(copy, z.strictObject({ nick: z.string() }));
-      expect((await errorOf(put(strict))).code).toBe("NotValid");
-    })(),
+const Nick = z.object({ nick: z.string(), active: z.boolean().default(true) });
+
+test.each([
+  (value) => ({ ...value }),
+  (value) => structuredClone(value),
+  (value) => ({ ...value, nick: value.nick.trim() }),
+  (value) => JSON.parse(JSON.stringify(value)),
+  camel,
+])("a field that a preprocess only copies is not stored: %#", (copy) =>
+  onStage(async ({ client }) => {
+    const body = { nick: "al", password: "p", owner: true };
+    const users = client.collection("a/", z.preprocess(copy, Nick));
+    await users.put("1", body);
+    expect(await client.getJson("a/1")).toEqual({ nick: "al" });
+
+    await client.putJson("a/1", { nick: "al", password: "old" });
+    await users.modify("1", () => ({ ...body, nick: "bo" }));
+    expect(await client.getJson("a/1")).toEqual({ nick: "bo", password: "old" });
+    await client.transact(async (tx) => {
+      const user = await tx.collection(users).get("1");
+      tx.collection(users).put("1", { ...user, nick: "cy" });
+    });
+    expect(await client.getJson("a/1")).toMatchObject({ nick: "cy", password: "old" });
+
+    const team = z.object({
+      scores: z.record(z.string(), z.number()),
+      users: z.array(z.preprocess(copy, Nick)),
+    });
+    await client.collection("t/", team).put("1", { scores: { al: 1 }, users: [body, body] });
+    expect(await client.getJson("t/1")).toEqual({
+      scores: { al: 1 },
+      users: [{ nick: "al" }, { nick: "al" }],
+    });
+
+    const strict = client.collection("a/", z.preprocess(copy, Nick.strict()));
+    expect((await errorOf(strict.put("1", body))).code).toBe("NotValid");
+  })(),
+);
+
+const shallow = (value) => ({ ...value });
+const Loose = z.looseObject({ nick: z.string() });
+
+test.each([
+  Loose.transform(({ nick }) => ({ nick })),
+  z.record(z.string(), z.unknown()).transform(({ nick }) => ({ nick })),
+  z.preprocess(shallow, Loose).transform(({ user_age: _, ...rest }) => rest),
+  z
+    .preprocess(shallow, z.object({ nick: z.string(), user_age: z.number() }))
+    .transform(({ nick }) => ({ nick })),
+  z.preprocess(camel, z.object({ nick: z.string(), userAge: z.number().catch(7) })),
+  z.preprocess((user) => ({ ...user, isBaby: user.user_age === 0 }), Nick.extend({ isBaby: z.boolean() })),
+])("a field that the schema accepts or uses is stored, although it is enumerated and hidden: %#", (schema) =>
+  onStage(async ({ client }) => {
+    await client.collection("a/", schema).put("1", { nick: "al", user_age: 7 });
+    expect(await client.getJson("a/1")).toEqual({ nick: "al", user_age: 7 });
+  })(),
+);
+
+test(
+  "modify changes a field that a preprocess compares in its copy",
+  onStage(async ({ client }) => {
+    const compare = (user) => ((copy) => ({ ...copy, isAdmin: copy.role === "admin" }))({ ...user });
+    await client.putJson("a/a", { id: 1, role: "admin" });
+    await client.collection("a/", z.preprocess(compare, Admin)).modify("a", () => ({ id: 1, role: "guest" }));
+    expect(await client.getJson("a/a")).toEqual({ id: 1, role: "guest" });
+  }),
 );
 
 test(
