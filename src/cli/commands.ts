@@ -33,6 +33,7 @@ import { snapshotConvertCommand } from "./snapshot/convert.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";
 import { snapshotKeygenCommand } from "./snapshot/keygen.ts";
 import { snapshotListCommand } from "./snapshot/list.ts";
+import { snapshotNowCommand } from "./snapshot/now.ts";
 import { snapshotRestoreCommand } from "./snapshot/restore.ts";
 import { snapshotSaveCommand } from "./snapshot/save.ts";
 import { printVersion, versionCommand } from "./version.ts";
@@ -63,6 +64,7 @@ export const groups: readonly CommandGroup[] = [
     title: "Backup and repair",
     commands: [
       snapshotSaveCommand,
+      snapshotNowCommand,
       snapshotListCommand,
       snapshotInspectCommand,
       snapshotRestoreCommand,

@@ -476,6 +476,16 @@ export class KVClient extends KeyClient implements KeySpace {
   }
 
   /**
+   * Requests an automatic full backup if `isNew`. Returns the name of the last one, or "" while one is requested.
+   *
+   * @internal
+   */
+  requestedBackup(isNew: boolean): Promise<string> {
+    const action = isNew ? "request a backup" : "ask for the requested backup";
+    return this.#core.calls.ask(action, adminCalls.requestBackup, isNew, {});
+  }
+
+  /**
    * Returns the busiest prefixes, keys and clients of all members and protocols, and the latest slow requests. It needs the
    * role `admin`, and no leader. A member that does not answer within a second has an `error`, and is not counted.
    */

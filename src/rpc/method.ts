@@ -55,6 +55,7 @@ export const method = {
   closeAttempts: 65,
   figures: 66,
   clusterStatus: 67,
+  requestBackup: 68,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

@@ -69,6 +69,20 @@ export const clusterCalls = {
   }),
   formCluster: declareCall({ ...answeredWithStatus, id: method.formCluster, permission: "status" }),
   scrub: declareCall({ ...answeredWithStatus, id: method.scrub, permission: "scrub" }),
+  /**
+   * With the flag, requests an automatic full backup, which is safe to repeat. The answer is the name of the last full
+   * backup, or is empty while one is requested.
+   */
+  requestBackup: declareCall({
+    id: method.requestBackup,
+    request: codec.flag,
+    response: text(),
+    permission: "request-backup",
+    route: "local",
+    needsUsers: true,
+    since: "0.17.0",
+    audit: (isNew) => (isNew ? {} : undefined),
+  }),
   /** Asks one member for the status of all, so that a client can follow a purge although it reaches only that member. */
   memberStatuses: declareCall({
     id: method.memberStatuses,

@@ -10,7 +10,7 @@ import { roundedAge } from "../../lib/text.ts";
 import { type BackupName, clusterKeyOf, formatBackupName, lastBackupOf } from "../backup-name.ts";
 import type { BackupOrder, BackupResult } from "./backup-job.ts";
 import { BackupMemberJob } from "./backup-member-job.ts";
-import { isBroken } from "./backup-record.ts";
+import { isBroken, withBackup } from "./backup-record.ts";
 import { ContinuousBackup } from "./continuous-backup.ts";
 import type { ChainParts } from "./open-chain.ts";
 import type { TestOrder, TestResult } from "./restore-test.ts";
@@ -308,10 +308,18 @@ export class BackupMember {
     return last !== undefined && clock.wallMs() - last.timeMs >= settings.everyMs;
   }
 
-  /** Whether the present chain cannot be continued, so that a full backup must not wait for its time. */
+  /** Whether `snapshot now` waits. The name of a backup has whole seconds, so the next one must not begin too soon. */
+  get #isRequested(): boolean {
+    const [{ clock, record }, { tip }] = [this.#parts, this.#changes];
+    const sinceMs = Math.abs(clock.wallMs() - (tip?.full.timeMs ?? 0));
+    return record.value.requestedAfter !== undefined && sinceMs >= 1_000;
+  }
+
+  /** Whether a full backup is requested, or the present chain cannot be continued, so that the backup must not wait. */
   get #isUnscheduledDue(): boolean {
     const { clock, record } = this.#parts;
     const { tip, hasChain } = this.#changes;
+    if (this.#isRequested) return true;
     if (clock.monotonicMs() < this.#unscheduled.untilMs) return false;
     if (tip === undefined || !hasChain || this.#needsBackup || isBroken(record.value)) return true;
     // Start a new chain if the current chain has an earlier incarnation, a date in the future, or an earlier key.
@@ -322,7 +330,7 @@ export class BackupMember {
 
   async #backUp(): Promise<void> {
     const { clock, shift, record, settings, log, watch, backUp } = this.#parts;
-    const isScheduled = this.#isScheduled;
+    const isExpected = this.#isScheduled || this.#isRequested;
     await this.#ownership.check();
     // This commit is also the linearizable read that keeps a partitioned member from saving stale data as a new backup.
     const writer = await this.#ownership.commitWriter();
@@ -337,7 +345,7 @@ export class BackupMember {
       const before = await next.stored(tip);
       this.#retentionFromMs ??= clock.monotonicMs() + this.#graceMs;
       this.#jobs.retention.notBeforeMs = this.#retentionFromMs;
-      if (!isScheduled) this.#pauseUnscheduled();
+      if (!isExpected) this.#pauseUnscheduled();
       // Store the new chain's first incremental backup before reporting the chain, unless the storage is slow.
       const roundMs = Math.min(shift.checkMs, shift.continuousMs ?? 0);
       await withTimeout(clock, roundMs, this.#jobs.store.run(this.#store));
@@ -347,9 +355,11 @@ export class BackupMember {
       const isKept =
         end !== undefined && settings.keep > 1 && clusterKeyOf(end.full) === clusterKeyOf(tip.full);
       const previous = isKept ? { name: formatBackupName(end.full), end: end.name } : undefined;
-      const noted = { last: { name, to: settings.to, previous }, checkMs: shift.checkMs };
+      const last = { name, to: settings.to, previous };
       await record.update((old) =>
-        this.#ownership.cluster.incarnation === tip.full.incarnation ? { ...old, ...noted } : undefined,
+        this.#ownership.cluster.incarnation === tip.full.incarnation
+          ? { ...withBackup(old, last, writer.number), checkMs: shift.checkMs }
+          : undefined,
       );
       this.#hasSaved ||= shift.continuousMs === undefined;
       this.#isTestNext = true;

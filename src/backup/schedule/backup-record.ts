@@ -32,6 +32,8 @@ export interface BackupRecord {
   /** The number of writers and the revision at the last change of `publicKey`. */
   readonly keyChange?: { readonly writerCount: number; readonly revision: number };
   readonly last?: LastBackup | undefined;
+  /** Set while `snapshot now` waits for a full backup whose writer has a higher number than this one. */
+  readonly requestedAfter?: number | undefined;
   /** How often the member that made the last full backup checks the storage. */
   readonly checkMs?: number;
   /** The full backups of the most recent chains that were found corrupt. */
@@ -129,6 +131,17 @@ export function withCorruption(
 ): BackupRecord | undefined {
   if (record.damaged.includes(gap.chain)) return undefined;
   return { ...(withGap(record, gap) ?? record), damaged: [...record.damaged, gap.chain].slice(-damagedMax) };
+}
+
+export function withRequest(record: BackupRecord): BackupRecord {
+  return { ...record, requestedAfter: record.writerCount };
+}
+
+/** Returns the record after the full backup `last`, which the writer with this number has made. */
+export function withBackup(record: BackupRecord, last: LastBackup, writerNumber: number): BackupRecord {
+  if (writerNumber <= (record.requestedAfter ?? Infinity)) return { ...record, last };
+  // An operator requests a backup in order to delete the older ones, so their loss is no corruption.
+  return { ...record, last: { ...last, previous: undefined }, requestedAfter: undefined };
 }
 
 /** Returns the record with which a new incarnation begins. */

@@ -41,24 +41,16 @@ export async function purgeAndReport(
     .finally(() => line.clear());
   context.stdout.write(format === "json" ? jsonLine(report) : `${report.oldestRevision}\n`);
   if (format === "json") return;
-  const nodes = report.backups.length === 0 ? [] : await client.status().catch(() => []);
-  const areEncrypted = nodes.some(({ backup }) => (backup?.encryptedWith ?? backup?.publicKey) !== undefined);
-  context.stderr.write(adviceOf(report, areEncrypted).join("\n").concat("\n"));
+  context.stderr.write(adviceOf(report).join("\n").concat("\n"));
 }
 
-function adviceOf(
-  { oldestRevision, members, backups, otherClusters, oldPrimary }: PurgeReport,
-  areBackupsEncrypted: boolean,
-): string[] {
-  // A command that logs in with a URL knows no backup.keyFile.
-  const save = `kvraft snapshot save FILE${areBackupsEncrypted ? " --backup-key KEYFILE" : ""}`;
+function adviceOf({ oldestRevision, members, backups, otherClusters, oldPrimary }: PurgeReport): string[] {
   const who = members.length === 1 ? "The member has" : `All ${members.length} members have`;
   return [
     `${who} purged the values that were deleted or overwritten up to revision ${oldestRevision}.`,
-    "Copies may remain in:",
+    "The names of deleted keys can stay in the files until a restore. Copies of the values may remain in:",
     ...backups.map(
-      (to) =>
-        `  - the backups in ${to}: delete the older ones when you have a new full backup; "${save}" makes one now`,
+      (to) => `  - the backups in ${to}: run "kvraft snapshot now", and then delete the older ones`,
     ),
     ...otherClusters.map((address) =>
       address.startsWith("kvraft:")

@@ -2,6 +2,7 @@ import { ServiceError } from "../../api/service-error.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isStale } from "../../rpc/request.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
+import { requestedBackupOf } from "../../service/backup-requests.ts";
 import { figuresOf } from "../../service/figures.ts";
 import type { MemberServices } from "../../service/services.ts";
 import { clusterLogin } from "../../wire/users/login.ts";
@@ -36,6 +37,7 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       services.scrub.begin("asked");
       caller.answered(statusJson());
     },
+    requestBackup: (isNew, caller) => caller.answerLater(requestedBackupOf(services, caller, isNew)),
     memberStatuses: (_, caller) => caller.answerLater(status.askMembers(statusJson)),
     clusterStatus: (_, caller) => caller.answerLater(status.askMembers(statusJson)),
     revisionBefore(ageMs, caller) {

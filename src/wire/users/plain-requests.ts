@@ -24,6 +24,7 @@ const callRanks = {
   "finalize-upgrade": "admin",
   activity: "admin",
   snapshot: "admin",
+  "request-backup": "admin",
   standby: "admin",
 } as const;
 

@@ -140,6 +140,7 @@ const classes = {
       scrub: (client) => client.scrub(),
       statusFromHere: (client) => client.statusFromHere(),
       scrubOnly: (client) => client.scrubOnly(() => false),
+      requestedBackup: (client) => client.requestedBackup(false),
       pageOfKey: (client) => client.pageOfKey(new TextEncoder().encode("small"), 0),
       activity: (client) => client.activity(),
       usage: (client, _, options) => client.usage({ prefix: "small", ...options }),

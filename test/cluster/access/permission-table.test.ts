@@ -95,6 +95,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   "finalize-upgrade": "finalize an upgrade",
   activity: "see the busiest keys and clients",
   snapshot: "save a backup, or feed a standby",
+  "request-backup": "begin an automatic backup",
   standby: "verify, promote or detach a standby; fence its source",
   compact: "compact the history",
   purge: "purge old values from the files, and follow that",

@@ -74,3 +74,30 @@ test("with keep: 1, the restore test does not miss the chain that retention has 
   expect([alarmsOf(site), store.chains.length]).toEqual([[], 1]);
   expect(site.count("restore test passed")).toBeGreaterThan(4);
 });
+
+test("a requested backup outlives the backup member, and the restore test then misses no older chain", async () => {
+  const site = new Site(1, { testEveryMs: 500 });
+  const { store, world, client } = site;
+  await site.settle();
+  await writeFor(site, 1_000);
+  site.fault = "slow for backups";
+  expect(await world.wait(client.requestedBackup(true))).toBe("");
+  await site.until(() => site.running.backups > 0, "the backup has begun");
+  const { saver } = site;
+  saver.crash();
+  site.fault = undefined;
+  site.start(saver);
+  let name = "";
+  for (let tries = 0; name === ""; tries++, await store.run(100)) {
+    expect(tries).toBeLessThan(300);
+    name = await world.wait(client.requestedBackup(false));
+  }
+  await site.until(() => site.running.tests === 0, "no restore test runs");
+  const older = store.chains.filter((chain) => chain.name !== name);
+  expect(older.length).toBeGreaterThan(0);
+  for (const chain of older) for (const file of [chain, ...chain.increments]) rmSync(store.pathOf(file.name));
+  const passed = site.count("restore test passed");
+  await writeFor(site, 3_000);
+  expect([alarmsOf(site), site.status.gaps, store.chains.length]).toEqual([[], 0, 1]);
+  expect(site.count("restore test passed")).toBeGreaterThan(passed);
+});

@@ -62,6 +62,7 @@ const requests: [string, number, string, number?][] = [
   ["closeAttempts, other term", 65, "7f01"],
   ["figures", 66, ""],
   ["clusterStatus", 67, ""],
+  ["requestBackup, only asked", 68, "00"],
   ["servers", 12, ""],
   ["unknown", 99, ""],
 ];
