@@ -133,6 +133,8 @@ test("each call and its answer have the recorded bytes", async () => {
   authorizer.isSecure = false;
   await world.wait(root.auth.disable());
 
+  await record("requestBackup", method.requestBackup, () => client.requestedBackup(false));
+
   const save = async () => Array.fromAsync(await client.snapshot({ fresh: true }));
   // The index, the term and the size of a snapshot, and its rows, depend on the entries that the leader has made by itself.
   await record(
