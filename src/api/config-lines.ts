@@ -7,14 +7,27 @@ export interface ListedMember {
   readonly name?: string | undefined;
 }
 
-/** Returns the lines `servers`, `me` and `dataDir` for the member at `own`. The default directory would change with `me`. */
-export function configLinesOf(members: readonly ListedMember[], own: string, dataDir?: string): string[] {
+interface ListingFile {
+  readonly dataDir?: string | undefined;
+  readonly isMeByHostName?: boolean | undefined;
+}
+
+/**
+ * Returns the lines `servers`, `me` and `dataDir` for the member at `own`. The default directory would change with `me`.
+ * A file that the machines share gets no line that would be right for only one of them, unless it has that default.
+ */
+export function configLinesOf(
+  members: readonly ListedMember[],
+  own: string,
+  { dataDir, isMeByHostName }: ListingFile,
+): string[] {
+  const needsDirectory = dataDir !== undefined && (!isMeByHostName || /^data\/server\d+$/.test(dataDir));
   const entries = new Map(members.map((member) => [placeOfText(member.address), entryOf(member)]));
   const order = listOrderOf(members);
   return [
     `servers: [${order.map((address) => entries.get(address)).join(", ")}]`,
-    `me: ${order.indexOf(placeOfText(own))}`,
-    ...(dataDir === undefined ? [] : [`dataDir: ${scalarOf(dataDir)}`]),
+    ...(isMeByHostName ? [] : [`me: ${order.indexOf(placeOfText(own))}`]),
+    ...(needsDirectory ? [`dataDir: ${scalarOf(dataDir)}`] : []),
   ];
 }
 

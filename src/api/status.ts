@@ -243,6 +243,8 @@ const configurationFields = {
   /** The addresses of the setting `servers`, separated by spaces. */
   servers: withDefault(textField, ""),
   dataDir: withDefault(textField, ""),
+  /** Set with `me: hostname`. */
+  isMeByHostName: flagField,
   /** The setting `history` in YAML. Absent if it is the default. */
   history: textField,
 };

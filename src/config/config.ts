@@ -112,6 +112,8 @@ export interface ServerConfig
   /** @internal No setting: a start derives it from `etcd.dialect` and the layout of the data directory. */
   readonly dialect?: Dialect;
   readonly me: number;
+  /** @internal Set with `me: hostname`, with which all machines can share one file. */
+  readonly isMeByHostName?: true;
   /** A server that joins an existing cluster may list only itself. */
   readonly servers: readonly ListedServer[];
   readonly peerListen?: Address;

@@ -18,7 +18,7 @@ import { refuseEmptySettings } from "./empty-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { type MainPortConfig, mainPortProtocolsOf, possibleProtocolsOf } from "./main-port.ts";
 import { defaultLimitsFor } from "./memory-defaults.ts";
-import { readOwnPlace } from "./own-place.ts";
+import { byHostName, readOwnPlace } from "./own-place.ts";
 import { readPorts } from "./port-settings.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { readBoolean, readMemberName, readName } from "./scalars.ts";
@@ -99,7 +99,8 @@ export function parseServerConfig(
   problems.throwIfAny();
   for (const [name, value] of Object.entries(sections))
     if (value === undefined) Reflect.deleteProperty(sections, name);
-  const config = { me, servers, ...values, ...ports, ...security, ...sections } as ServerConfig;
+  const byName = file.get("me")?.scalar === byHostName && { isMeByHostName: true };
+  const config = { me, ...byName, servers, ...values, ...ports, ...security, ...sections } as ServerConfig;
   return { config, warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)] };
 }
 

@@ -29,6 +29,8 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
   const files = members.map(({ nodeId, address }) => {
     const file = nodes.find((node) => node.nodeId === nodeId)?.configuration;
     return {
+      // A member that does not answer probably shares the leader's file.
+      isMeByHostName: file === undefined && leading.isMeByHostName,
       ...file,
       address,
       listed: file?.servers.split(" ").map(placeOfText) ?? [],
@@ -43,22 +45,28 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
   );
   const spellings = new Map(members.map(({ address }) => [placeOfText(address), address]));
   const wanted = present.map((each) => spellings.get(each)).join(" ");
-  const blocks = files.flatMap(({ address, servers, dataDir, history }) => {
-    const isCurrent = areCurrent || servers === wanted;
-    const lines = [
-      ...(isCurrent ? [] : configLinesOf(members, address, dataDir)),
+  const lacksHistory = ({ history }: { history?: string | undefined }): boolean =>
+    leading.history !== undefined && history !== leading.history;
+  const linesOf = (file: (typeof files)[number]): string =>
+    [
+      ...(areCurrent || file.servers === wanted ? [] : configLinesOf(members, file.address, file)),
       // Only the setting of the member that leads counts, so the history would shrink at the next election.
-      ...(leading.history === undefined || history === leading.history
-        ? []
-        : [`history: ${leading.history}`]),
-    ];
-    const title = dataDir === undefined ? `${address} (also set dataDir to its present directory)` : address;
-    return lines.length === 0 ? [] : [`  ${title}:`, ...lines.map((line) => `    ${line}`)];
-  });
+      ...(lacksHistory(file) ? [`history: ${leading.history}`] : []),
+    ]
+      .map((line) => `    ${line}\n`)
+      .join("");
+  const titleOf = ({ address, dataDir, isMeByHostName }: (typeof files)[number]): string =>
+    dataDir === undefined && !isMeByHostName
+      ? `${address} (also set dataDir to its present directory)`
+      : address;
+  const blocks = [...Map.groupBy(files, linesOf)]
+    .filter(([lines]) => lines !== "")
+    .map(([lines, sharing]) => `  ${sharing.map(titleOf).join(", ")}:\n${lines}`);
   if (blocks.length === 0) return "";
+  const what = "Write these lines into the servers' configurations, unless they are there already";
   const why = "Without them, a restore or a lost disk can split the cluster";
-  const what = "Write these lines into the servers' configurations, and restart the servers one at a time";
-  const outage =
-    members.length === 2 ? " Two servers tolerate no failure, so each restart is a short outage." : "";
-  return `kvraft: ${what}. ${why}.${outage}\n${blocks.join("\n")}\n`;
+  const reload = files.some(lacksHistory)
+    ? `, but history needs a reload, as by "systemctl reload kvraft"`
+    : "";
+  return `kvraft: ${what}. ${why}. No server needs a restart${reload}.\n${blocks.join("")}`;
 }

@@ -16,10 +16,15 @@ function isManaged({ membership, etcd }: ServerConfig): boolean {
 
 export function fileReportOf(file: ServerConfig): ConfigurationStatus | undefined {
   const history = changedHistoryText(file.history);
-  const { servers, dataDir } = file;
+  const { servers, dataDir, isMeByHostName } = file;
   return isManaged(file)
     ? undefined
-    : { servers: formatAddresses(servers), dataDir, ...(history && { history }) };
+    : {
+        servers: formatAddresses(servers),
+        dataDir,
+        ...(isMeByHostName && { isMeByHostName }),
+        ...(history && { history }),
+      };
 }
 
 /** Returns a condition if the cluster has other members, and the file lists none of them. */
@@ -35,10 +40,10 @@ export function outdatedServersOf(
   const others = all.map(({ address }) => placeOfText(address)).filter((each) => each !== placeOfText(own));
   if (isManaged(file) || own === "" || others.length === 0) return undefined;
   if (file.servers.some((server) => others.includes(placeOf(server)))) return undefined;
-  const lines = configLinesOf(all, own, file.dataDir).map((line) => `\`${line}\``);
+  const lines = configLinesOf(all, own, file).map((line) => `\`${line}\``);
   return {
     message:
       "The setting servers lists no other member, so a restore or the loss of this disk would split the cluster",
-    remedy: `Write ${lines.join(", ")} into the configuration of ${own}, and restart it`,
+    remedy: `Write ${lines.join(", ")} into the configuration of ${own}. It needs no restart, and the warning ends when it reloads that file`,
   };
 }

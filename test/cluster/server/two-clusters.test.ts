@@ -34,7 +34,7 @@ test.each(["data/a", "no", "1.10", "a b: #c", "/var/lib/kvraft"])(
     ];
     for (const listed of [members, members.map(({ address }) => ({ address }))]) {
       const { config } = parseServerConfig(
-        configLinesOf([...listed, listed[1]], "db3:5001", dataDir).join("\n"),
+        configLinesOf([...listed, listed[1]], "db3:5001", { dataDir }).join("\n"),
         "f",
       );
       expect(config).toMatchObject({
