@@ -1,4 +1,4 @@
-"""Runs the programs of docs/python.md outside of the checkout, on the packages that `make python-package` builds."""
+"""Runs the programs of the manual outside of the checkout, on the packages that `make python-package` builds."""
 
 import json
 import os
@@ -15,6 +15,7 @@ VERSION = json.loads((ROOT / "package.json").read_text())["version"]
 KEYS, WORKER, APPLICATION, FIXTURE = re.findall(
     r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.S
 )
+(README,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.S)
 
 
 def install(directory, requirement):
@@ -49,7 +50,7 @@ def printed_by(program):
     return "".join(re.findall(r"print\(.*  # (.*\n)", program))
 
 
-@pytest.mark.parametrize("program", [KEYS, WORKER], ids=["keys", "worker"])
+@pytest.mark.parametrize("program", [KEYS, WORKER, README], ids=["keys", "worker", "readme"])
 def test_a_program_prints_what_its_comments_say(run, installed, program):
     assert run(installed, program, "-S") == printed_by(program)
 

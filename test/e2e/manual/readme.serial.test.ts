@@ -63,6 +63,11 @@ test("both READMEs have the same code, links, figures and structure", () => {
   expect(outline("README.zh-CN.md")).toEqual(outline("README.md"));
 });
 
+test("the README's Go code is a part of the sample that the tests run", () => {
+  const [, shown] = /```go\n(.*?)```/s.exec(textOf("README.md"));
+  expect(textOf("test/e2e/outside/go/sample/connect.go")).toContain(shown);
+});
+
 test("each page is linked from its index", () => {
   const guides = pages.filter((page) => dirname(page) === "docs");
   expect(guides.filter((page) => !textOf("README.md").includes(`](${page}`))).toEqual([]);
