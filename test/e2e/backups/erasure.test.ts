@@ -1,7 +1,7 @@
 // Goal: the manual's steps erase a value from the members and the backups, and keep the newer history.
 // test/cluster/backup/lost-files.real.test.ts shows that the restore test raises no alarm after them.
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
@@ -22,6 +22,8 @@ test("after snapshot now, the older backups can go without an alarm", async () =
   await client.delete("person/1");
   const erased = await client.put("port", "2");
   await client.put("port", "3");
+  await client.put("person/2", "another");
+  await client.delete("person/2");
   expect(await cluster.cli(["compact", "--purge", `${erased}`, patiently])).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/names of deleted keys can stay.*"kvraft snapshot now"/s),
@@ -32,6 +34,7 @@ test("after snapshot now, the older backups can go without an alarm", async () =
   const { name, file } = JSON.parse((await cluster.cli(["snapshot", "now", "-o", "json", patiently])).stdout);
   expect(first).toMatch(/\/backups\/kvraft-\S+\.kvraft\n$/);
   expect([file, `${file}\n` === first]).toEqual([join(to, name), false]);
+  expect(readFileSync(file).includes("person/")).toBe(false);
   await Bun.$`find ${to} -name ${`${name.slice(0, 24)}*`} ! -name ${name.replace(/kvraft$/, "*")} -delete`;
   expect(readdirSync(to).filter((each) => each.endsWith(".kvraft"))).toEqual([name]);
 
