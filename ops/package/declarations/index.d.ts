@@ -327,6 +327,8 @@ declare const configurationFields: {
     /** The addresses of the setting `servers`, separated by spaces. */
     servers: Present<string>;
     dataDir: Present<string>;
+    /** Set with `me: hostname`. */
+    isMeByHostName: Optional<true>;
     /** The setting `history` in YAML. Absent if it is the default. */
     history: Optional<string>;
 };
