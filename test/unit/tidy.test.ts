@@ -44,7 +44,7 @@ const allowedImports = {
   "client/level": "lib env client",
   standby: "lib address raft env config rpc wire kv api client replica",
   "etcd-format": "lib env rpc wire kv api backup",
-  service: "lib address raft env config rpc wire kv api replica standby",
+  service: "lib address raft env config rpc wire kv api replica backup standby",
   "standby/etcd": "lib address env config wire kv api backup standby etcd-format",
   offline: "lib address raft env config leveldb raftlog wire kv replica backup etcd-format",
   "protocols/http1": "lib address env rpc client",

@@ -10,7 +10,7 @@ import { roundedAge } from "../../lib/text.ts";
 import { type BackupName, clusterKeyOf, formatBackupName, lastBackupOf } from "../backup-name.ts";
 import type { BackupOrder, BackupResult } from "./backup-job.ts";
 import { BackupMemberJob } from "./backup-member-job.ts";
-import { isBroken, withBackup } from "./backup-record.ts";
+import { isBroken, withFullBackup } from "./backup-record.ts";
 import { ContinuousBackup } from "./continuous-backup.ts";
 import type { ChainParts } from "./open-chain.ts";
 import type { TestOrder, TestResult } from "./restore-test.ts";
@@ -358,7 +358,7 @@ export class BackupMember {
       const last = { name, to: settings.to, previous };
       await record.update((old) =>
         this.#ownership.cluster.incarnation === tip.full.incarnation
-          ? { ...withBackup(old, last, writer.number), checkMs: shift.checkMs }
+          ? { ...withFullBackup(old, last, writer.number), checkMs: shift.checkMs }
           : undefined,
       );
       this.#hasSaved ||= shift.continuousMs === undefined;

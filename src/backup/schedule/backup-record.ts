@@ -138,7 +138,7 @@ export function withRequest(record: BackupRecord): BackupRecord {
 }
 
 /** Returns the record after the full backup `last`, which the writer with this number has made. */
-export function withBackup(record: BackupRecord, last: LastBackup, writerNumber: number): BackupRecord {
+export function withFullBackup(record: BackupRecord, last: LastBackup, writerNumber: number): BackupRecord {
   if (writerNumber <= (record.requestedAfter ?? Infinity)) return { ...record, last };
   // An operator requests a backup in order to delete the older ones, so their loss is no corruption.
   return { ...record, last: { ...last, previous: undefined }, requestedAfter: undefined };

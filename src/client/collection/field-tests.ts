@@ -4,7 +4,7 @@ import { isContainer, type Json, partOf } from "../json-values.ts";
 import { isSameJson, outputJsonOf } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
 
-export interface Field {
+export interface ValueField {
   readonly name: string;
   readonly value: Json;
   /** It has no indexes of arrays, so it stays the same when an item moves. */
@@ -13,7 +13,7 @@ export interface Field {
   readonly place: string;
   /** The place of the object that has the field. */
   readonly holder: string;
-  readonly parent: Field | undefined;
+  readonly parent: ValueField | undefined;
   /** Whether the output lacks the field. */
   readonly isHidden: boolean;
 }
@@ -25,10 +25,10 @@ const testedBytesMax = 1024 * 1024;
 export const probe = Number.NaN;
 
 /** The outer fields come first. An invalid value has no output, so it hides all its fields. */
-export function fieldsOf(schema: StandardSchema | undefined, json: string): Field[] {
+export function valueFieldsOf(schema: StandardSchema | undefined, json: string): ValueField[] {
   const result = schema && resultOf(schema, JSON.parse(json));
-  const fields: Field[] = [];
-  const queue: [Json, unknown, Field | undefined, string][] = [
+  const fields: ValueField[] = [];
+  const queue: [Json, unknown, ValueField | undefined, string][] = [
     [JSON.parse(json), result?.issues ? undefined : result?.value, undefined, ""],
   ];
   for (const [container, output, parent, holder] of queue) {
@@ -62,8 +62,8 @@ export function testsFor(json: string): number {
 }
 
 /** Returns those of `fields` on which the output does not depend. It tests all at once, and then in halves. */
-export function ignoredFields(schema: StandardSchema, json: string, fields: Field[]): Field[] {
-  let ignored: Field[] = [];
+export function ignoredFields(schema: StandardSchema, json: string, fields: ValueField[]): ValueField[] {
+  let ignored: ValueField[] = [];
   if (fields.length === 0) return ignored;
   const value: Json = JSON.parse(json);
   const outputFor = (input: unknown): Json | undefined => {
@@ -72,7 +72,7 @@ export function ignoredFields(schema: StandardSchema, json: string, fields: Fiel
   };
   const first = outputFor(JSON.parse(json));
   if (first === undefined) return ignored;
-  const isSameWith = (tried: Field[], contentOf: (field: Field) => unknown): boolean => {
+  const isSameWith = (tried: ValueField[], contentOf: (field: ValueField) => unknown): boolean => {
     if (tried.length === 0) return true;
     const other = outputFor(changed(value, new Map(tried.map((field) => [field.place, contentOf(field)]))));
     if (other === undefined) return false;

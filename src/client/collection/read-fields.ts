@@ -1,7 +1,15 @@
 /** Finds the fields that a schema reads, by giving it a value whose fields are getters. */
 
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import { changed, type Field, fieldsOf, ignoredFields, pathOf, probe, testsFor } from "./field-tests.ts";
+import {
+  changed,
+  ignoredFields,
+  pathOf,
+  probe,
+  testsFor,
+  type ValueField,
+  valueFieldsOf,
+} from "./field-tests.ts";
 import { canonicalTextOf, outputFor, readsAs } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
 
@@ -17,13 +25,13 @@ export function placesReadBy(schema: StandardSchema, json: string): ReadonlySet<
   const read = new Set<string>();
   const value = watched(JSON.parse(json), (holder, name) => read.add(pathOf(holder, name)));
   if (resultOf(schema, value).issues) return undefined;
-  const doubtful = fieldsOf(schema, json).filter(({ isHidden, place }) => isHidden && read.has(place));
+  const doubtful = valueFieldsOf(schema, json).filter(({ isHidden, place }) => isHidden && read.has(place));
   for (const { place } of ignoredFields(schema, json, onlyCopied(schema, json, doubtful))) read.delete(place);
   return read;
 }
 
 /** Returns those of `fields` that the schema only copies, before it validates the copy. */
-function onlyCopied(schema: StandardSchema, json: string, fields: Field[]): Field[] {
+function onlyCopied(schema: StandardSchema, json: string, fields: ValueField[]): ValueField[] {
   if (fields.length === 0) return fields;
   const value: Json = JSON.parse(json);
   const { enumerated, named } = readsOf(schema, value);

@@ -7,7 +7,7 @@
 import { printableQuote } from "../../rpc/printable.ts";
 import { shown } from "../arguments/given-options.ts";
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import { changed, type Field, fieldsOf, ignoredFields, probe, testsFor } from "./field-tests.ts";
+import { changed, ignoredFields, probe, testsFor, type ValueField, valueFieldsOf } from "./field-tests.ts";
 import { canonicalTextOf } from "./output-json.ts";
 import { placesReadBy } from "./read-fields.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
@@ -25,18 +25,18 @@ export function showsAllFields(input: Json, output: unknown): boolean {
 }
 
 /** Returns the fields of a valid value that the schema strips. */
-export function strippedFieldsOf(schema: StandardSchema, json: string): Pick<Field, "name" | "place">[] {
+export function strippedFieldsOf(schema: StandardSchema, json: string): Pick<ValueField, "name" | "place">[] {
   return strippedFields(schema, json, () => true);
 }
 
 /** Returns the names and values of the fields that the schema hides. Without a schema, those are all fields. */
 export function unknownFieldsOf(schema: StandardSchema | undefined, json: string): string[] {
-  return fieldsOf(schema, json)
+  return valueFieldsOf(schema, json)
     .filter(({ isHidden }) => isHidden)
     .map(contentOf);
 }
 
-function contentOf({ name, value }: Field): string {
+function contentOf({ name, value }: ValueField): string {
   return canonicalTextOf([name, value]);
 }
 
@@ -52,11 +52,11 @@ export function withoutStrippedFields(
   stored?: string,
   hasRead?: (field: string) => boolean,
 ): string {
-  const old = stored === undefined ? [] : fieldsOf(schema, stored);
+  const old = stored === undefined ? [] : valueFieldsOf(schema, stored);
   const hidden = old.filter(({ isHidden }) => isHidden);
   // The field of a newer schema may have moved with its object.
   const moved = new Set(hidden.map(contentOf));
-  const leafOf = ({ path, value }: Field): string => path + (isContainer(value) ? "" : `=${value}`);
+  const leafOf = ({ path, value }: ValueField): string => path + (isContainer(value) ? "" : `=${value}`);
   const leaves = new Set(old.filter(({ isHidden }) => !isHidden).map(leafOf));
   const read = hidden.length === 0 ? undefined : placesReadBy(schema, stored!);
   // The schema knows a field that it reads in the stored value, such as the former name of another field.
@@ -88,8 +88,8 @@ export function withoutStrippedFields(
 }
 
 /** Returns the outermost fields that the output lacks, and that the schema does not declare. */
-function undeclaredFields(schema: StandardSchema, json: string): Field[] {
-  const fields = fieldsOf(schema, json);
+function undeclaredFields(schema: StandardSchema, json: string): ValueField[] {
+  const fields = valueFieldsOf(schema, json);
   // A transform may move the items of an array, so that another item seems to show the field.
   const hiddenPaths = new Set(fields.filter(({ isHidden }) => isHidden).map(({ path }) => path));
   if (hiddenPaths.size === 0) return [];
@@ -122,6 +122,10 @@ function uncheckedNamesOf(schema: StandardSchema): Set<string> {
   return new Set(Array.from(found, ([, name]) => JSON.parse(name!)));
 }
 
-function strippedFields(schema: StandardSchema, json: string, mayGo: (field: Field) => boolean): Field[] {
+function strippedFields(
+  schema: StandardSchema,
+  json: string,
+  mayGo: (field: ValueField) => boolean,
+): ValueField[] {
   return ignoredFields(schema, json, undeclaredFields(schema, json).filter(mayGo));
 }

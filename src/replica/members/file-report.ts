@@ -44,6 +44,6 @@ export function outdatedServersOf(
   return {
     message:
       "The setting servers lists no other member, so a restore or the loss of this disk would split the cluster",
-    remedy: `Write ${lines.join(", ")} into the configuration of ${own}. It needs no restart, and the warning ends when it reloads that file`,
+    remedy: `Write ${lines.join(", ")} into the configuration of ${own}. A reload ends this warning`,
   };
 }
