@@ -19,6 +19,7 @@ import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
 import { jsonText } from "../output/output.ts";
+import { showElapsed } from "../output/progress-line.ts";
 import { withBriefClient } from "../with-client.ts";
 import { byAuthorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
@@ -156,7 +157,7 @@ interface ChangeLine {
 }
 
 function printChanges(
-  { stdout }: Context,
+  { stdout, stderr }: Context,
   { settings, flags }: Call<"long">,
   client: Client,
   prefix: Bytes,
@@ -166,9 +167,16 @@ function printChanges(
     let count = 0;
     const { since, author } = bounds;
     const options = { prefix, since, ...readBoundsOf(bounds), maxKeys: listedKeysMax + 1 };
+    let skipped = 0;
+    using progress = showElapsed(stderr, () => `searching: ${skipped} revisions`);
     for await (const changes of client.changes(options)) {
       const { keys, user } = changes;
-      if (author !== undefined && user !== author) continue;
+      if (author !== undefined && user !== author) {
+        skipped++;
+        continue;
+      }
+      // The lines of the output would run into it.
+      progress[Symbol.dispose]();
       for (const { type, key } of keys.length > listedKeysMax ? [{ ...keys[0]!, type: "many" }] : keys) {
         yield { changes, type, key };
         if (++count === bounds.limit) return;

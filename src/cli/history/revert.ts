@@ -6,7 +6,7 @@ import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { isDeclined } from "../kv/delete.ts";
 import { encodeText, jsonLine, keysText } from "../output/output.ts";
-import { ProgressLine } from "../output/progress-line.ts";
+import { showElapsed } from "../output/progress-line.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withUndoHint } from "./undo-hint.ts";
 
@@ -78,18 +78,14 @@ async function* withProgress(
   steps: AsyncIterable<RollbackStep>,
   signal?: AbortSignal,
 ): AsyncGenerator<RollbackStep> {
-  const progress = new ProgressLine(stderr);
   let count = 0;
-  try {
-    for await (const step of steps) {
-      signal?.throwIfAborted();
-      if (++count % 100 === 0) progress.show(() => `${doing}: ${count} keys`);
-      yield step;
-    }
+  using _progress = showElapsed(stderr, () => `${doing}: ${count} keys`);
+  for await (const step of steps) {
     signal?.throwIfAborted();
-  } finally {
-    progress.clear();
+    count++;
+    yield step;
   }
+  signal?.throwIfAborted();
 }
 
 const reasons: Partial<Record<Action, string>> = { skip: " (a lease, or an expired TTL)" };

@@ -1,8 +1,10 @@
 import type { ExaminationProgress } from "../../lib/examination.ts";
+import { roundedAge } from "../../lib/text.ts";
 import type { Output } from "../context.ts";
 
 /** The shortest time between two updates of the progress line. */
 const redrawMs = 100;
+const tickMs = 1_000;
 
 /**
  * A line that shows the progress of a long task. Each update replaces the text of the line. Nothing is written when the
@@ -32,6 +34,22 @@ export class ProgressLine {
     if (this.#isShown) this.#output.write("\r\x1b[K");
     this.#isShown = false;
   }
+}
+
+/** Shows `text()` and the elapsed time each second, until it is disposed. It suits work that can go on without a result. */
+export function showElapsed(output: Output, text: () => string): Disposable {
+  const line = new ProgressLine(output);
+  const startMs = performance.now();
+  const timer = setInterval(
+    () => line.show(() => `${text()}, ${roundedAge(performance.now() - startMs)}`),
+    tickMs,
+  );
+  return {
+    [Symbol.dispose]() {
+      clearInterval(timer);
+      line.clear();
+    },
+  };
 }
 
 /** Returns a text like "41%". */

@@ -1,9 +1,8 @@
 import { KVError, type NodeStatus } from "../../client/kv-client.ts";
-import { roundedAge } from "../../lib/text.ts";
 import type { Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { printDone } from "../output/output.ts";
-import { ProgressLine } from "../output/progress-line.ts";
+import { showElapsed } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
 
 const askEveryMs = 200;
@@ -70,20 +69,14 @@ async function awaitBackup(
       context.stderr.write(
         `Waiting for the next attempt; the last one at ${address} failed: ${backup!.problem}\n`,
       );
-  const [line, startMs] = [new ProgressLine(context.stderr), performance.now()];
-  try {
-    for (;;) {
-      await Bun.sleep(askEveryMs);
-      const name = await client.requestedBackup(false);
-      if (name !== "") return name;
-      for (const { nodeId, address, backup } of backingUp(await client.status()))
-        if (backup!.problem !== undefined && backup!.failures > (failures.get(nodeId) ?? Infinity))
-          throw unfinished("ErrBusy", `it has failed at ${address}: ${backup!.problem}`);
-      const waitedMs = performance.now() - startMs;
-      if (waitedMs >= timeoutMs) throw unfinished("Deadline", "it takes longer than --timeout");
-      line.show(() => `backing up for ${roundedAge(waitedMs)}`);
-    }
-  } finally {
-    line.clear();
+  using _progress = showElapsed(context.stderr, () => "backing up");
+  for (const endMs = performance.now() + timeoutMs; ;) {
+    await Bun.sleep(askEveryMs);
+    const name = await client.requestedBackup(false);
+    if (name !== "") return name;
+    for (const { nodeId, address, backup } of backingUp(await client.status()))
+      if (backup!.problem !== undefined && backup!.failures > (failures.get(nodeId) ?? Infinity))
+        throw unfinished("ErrBusy", `it has failed at ${address}: ${backup!.problem}`);
+    if (performance.now() >= endMs) throw unfinished("Deadline", "it takes longer than --timeout");
   }
 }
