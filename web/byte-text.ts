@@ -51,15 +51,28 @@ export function withVisibleEnds(text: string): string {
 
 export const escaped = (bytes: Bytes): string => withVisibleEnds(escapedExceptEnds(bytes));
 
+const lenient = new TextDecoder("utf-8", { ignoreBOM: true });
+/** Matches runs of valid UTF-8 (RFC 3629, section 4) in a string that has one character for each byte. */
+const validRuns =
+  /((?:[^\x80-\xff]|[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|[\xe1-\xec\xee\xef][\x80-\xbf])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2})+)/;
+
 /** Leaves the spaces at both ends as a user would type them. */
 export function escapedExceptEnds(bytes: Bytes): string {
   const visible = (text: string) =>
     text.replaceAll("\\", "\\\\").replace(/\p{C}/gu, (char) => escapeOf(utf8(char)));
   const text = textOf(bytes);
   if (text !== undefined) return visible(text);
-  return Array.from(bytes, (byte) =>
-    byte < 0x80 ? visible(String.fromCharCode(byte)) : escapeOf([byte]),
-  ).join("");
+  // The text of a key must begin with the text of its prefix, also if invalid bytes follow that.
+  let end = 0;
+  return Array.from(bytes, (byte) => String.fromCharCode(byte))
+    .join("")
+    .split(validRuns)
+    .map(({ length }, at) => {
+      end += length;
+      const part = bytes.subarray(end - length, end);
+      return at % 2 === 1 ? visible(lenient.decode(part)) : part.length > 0 ? escapeOf(part) : "";
+    })
+    .join("");
 }
 
 export function unescaped(text: string): Bytes {
@@ -109,7 +122,7 @@ export function previewOf(record: object): string {
   let end = previewBytesMax;
   // Do not cut a character of UTF-8 in two, or a CRLF.
   while (end > previewBytesMax - 3 && (bytes[end] ?? 0) >> 6 === 2) end--;
-  if (bytes[end] === 0x0a) end--;
+  if (bytes[end - 1] === 0x0d && bytes[end] === 0x0a) end--;
   const start = bytes.slice(0, end);
   return (plainTextOf(start)?.replace(/\s+/g, " ") ?? escaped(start)) + (bytes.length > end ? "…" : "");
 }

@@ -8,7 +8,7 @@ import { Button, ChangeButton, Dialog, Field } from "./parts/controls.tsx";
 import { HideValuesSwitch, ListedValue } from "./parts/hidden-values.tsx";
 import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { useLoad } from "./parts/use-load.ts";
-import { count, duration, keysText } from "./quantities.ts";
+import { count, duration, firstOf, keysText } from "./quantities.ts";
 import { write } from "./write.ts";
 
 /** The key of a program that holds a lock or waits for it. */
@@ -90,7 +90,9 @@ function LocksAndLeases({ status, prefix }: { status: Status | undefined; prefix
           empty={
             locks.data?.more
               ? "The locks are too large to list."
-              : "Nobody holds a lock. Try: kvraft lock locks/backup -- sleep 60"
+              : prefix
+                ? "Nobody holds a lock with this prefix."
+                : "Nobody holds a lock. Try: kvraft lock locks/backup -- sleep 60"
           }
           columns={{
             Lock: (lock) => <b class="code">{keyIn(lock, "name")}</b>,
@@ -240,7 +242,26 @@ function Revocation({ title, id, locks }: { title: string; id: string; locks: re
         This revokes the lease <code>{id}</code>. It deletes all keys of the lease and frees its locks,
         although their holder may still be working. You cannot undo it.
       </p>
+      <RevokedKeys id={id} />
     </ChangeButton>
+  );
+}
+
+function RevokedKeys({ id }: { id: string }) {
+  const { data, error } = useLoad(() => read<{ keys: object[] }>(`leases/${id}`), []);
+  if (data === undefined)
+    return (
+      <p class="note plain">
+        {error ? `The keys of the lease are unknown. ${error.message}` : "Counting the keys of the lease…"}
+      </p>
+    );
+  const total = data.keys.length;
+  const names = data.keys.slice(0, shownKeysMax).map((key) => keyIn(key));
+  return (
+    <p class={`note ${total > 1 ? "warn" : "plain"}`}>
+      The lease has {keysText(total)}
+      {total > 0 && `: ${firstOf(names, total)}`}.
+    </p>
   );
 }
 

@@ -26,9 +26,10 @@ import { KeyEditor } from "./keys/key-editor.tsx";
 import { KeysPage } from "./keys/keys-page.tsx";
 import { LocksPage } from "./locks-page.tsx";
 import { Button, Field, Form, MayWrite, type Submit } from "./parts/controls.tsx";
+import { cancelDownloads, Downloads } from "./parts/downloads.tsx";
 import { showWhenReady } from "./parts/first-paint.ts";
 import { ValueHiding } from "./parts/hidden-values.tsx";
-import { LateFailures } from "./parts/late-failures.tsx";
+import { LateOutcomes } from "./parts/late-outcomes.tsx";
 import { Badge, type Parent, Problem } from "./parts/layout.tsx";
 import { ignoreRepeatedInput } from "./parts/repeated-input.ts";
 import { linkTo, useRoute, useWindowEvent } from "./parts/route.ts";
@@ -43,6 +44,7 @@ interface Access {
   readonly user?: string;
   readonly writesAllowed: boolean;
   readonly isAdmin?: boolean;
+  readonly isSecure?: boolean;
   readonly permissions?: readonly Permission[];
 }
 
@@ -120,11 +122,14 @@ function claimAddress(user: string | undefined): void {
 
 let lastUser: string | undefined;
 
-/** Takes away what an earlier user has left in this tab: the draft, the watch, and the key in the address. */
+/** Takes away what an earlier user has left in this tab: the draft, the watch, the downloads, and the key in the address. */
 function forgetOtherUser(user: string | undefined): void {
   if (user === undefined) return;
   if (lastUser !== undefined && lastUser !== user) keepEdit(undefined);
-  if (lastUser !== user) forgetWatch();
+  if (lastUser !== user) {
+    forgetWatch();
+    cancelDownloads();
+  }
   claimAddress(user);
   lastUser = user;
 }
@@ -153,6 +158,7 @@ function Admitted(access: Access) {
 function logOut(): void {
   keepEdit(undefined);
   forgetWatch();
+  cancelDownloads();
   history.replaceState(null, "", addressWithoutKeys());
   endLogin();
 }
@@ -223,13 +229,13 @@ function Login() {
   );
 }
 
-function Pages({ usersOn, user, writesAllowed }: Access) {
+function Pages({ usersOn, user, writesAllowed, isSecure = false }: Access) {
   const { page, query } = useRoute();
   const shown = titles.find((title) => title.toLowerCase() === page) ?? "Cluster";
   const cluster = useCluster(shown === "Cluster");
   // The menu is drawn before the page Watch has noted its address.
   const watchLink = shown === "Watch" ? location.hash : linkToWatch();
-  const health = healthOf(cluster.data?.status, cluster.error);
+  const health = healthOf(cluster.data?.status, cluster.error, cluster.oldSince !== undefined);
   const refusal = refusalOf(cluster.data?.status);
   useEffect(() => {
     document.title = `${shown} · ${health.text} · kvraft`;
@@ -265,7 +271,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
           ))}
       </Header>
       <main>
-        <LateFailures />
+        <LateOutcomes />
         {refusal && <p class="note plain">{refusal}</p>}
         {!writesAllowed && !refusal && (
           <p class="note plain">
@@ -281,11 +287,12 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
           />
         )}
         {shown === "Locks" && <LocksPage status={cluster.data?.status} />}
-        {shown === "Users" && <UsersPage usersOn={usersOn} user={user} />}
+        {shown === "Users" && <UsersPage usersOn={usersOn} user={user} isSecure={isSecure} />}
         {shown === "Activity" && (
           <ActivityPage prefix={query.get("prefix") ?? ""} status={cluster.data?.status} />
         )}
         <KeyEditor />
+        <Downloads />
       </main>
     </MayWrite.Provider>
   );

@@ -4,6 +4,12 @@ export const count = (value: number | undefined) =>
 
 export const keysText = (keys: number) => `${count(keys)} ${keys === 1 ? "key" : "keys"}`;
 
+/** Lists the first names, as in `a, b and 3 more`. */
+export function firstOf(first: readonly string[], total: number): string {
+  const rest = total - first.length;
+  return first.join(", ") + (rest > 0 ? ` and ${count(rest)} more` : "");
+}
+
 /** Rounds to two digits below 10, and to a whole number from 10 on. */
 export const rounded = (value: number) =>
   count(value < 10 ? Number(value.toPrecision(2)) : Math.round(value));

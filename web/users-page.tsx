@@ -1,13 +1,14 @@
-import { useMemo, useRef } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { GrantForm } from "./access/grant-form.tsx";
 import { describePermission } from "./access/grant-warnings.ts";
 import { OwnPermissions } from "./access/own-permissions.tsx";
 import type { Permission } from "./access/rights.ts";
 import { useRights } from "./access/use-rights.ts";
-import { endLogin, jsonBody, needsLink, request, unreadable } from "./api.ts";
+import { endLogin, jsonBody, needsLink, read, request, unreadable } from "./api.ts";
 import { ChangeButton, DialogButton, Field, Select, type Submit } from "./parts/controls.tsx";
-import { Card, PageHead, Problem, Table } from "./parts/layout.tsx";
+import { Answer, Card, PageHead, type Parent, Problem, Table } from "./parts/layout.tsx";
 import { type Loaded, useLoad } from "./parts/use-load.ts";
+import { count, firstOf } from "./quantities.ts";
 import { type Caller, write, writeOnce } from "./write.ts";
 
 interface User {
@@ -23,7 +24,11 @@ interface Role {
 /** The built-in role, which may do everything. */
 const admin = "admin";
 
+/** A secure cluster keeps this user for the holder of its key, and refuses each change of it. */
+const keyHolder = "cluster-key";
+
 const everyMs = 2_000;
+const namedUsersMax = 10;
 
 const post = (caller: Caller, path: string, body: object) => write(caller, "POST", path, jsonBody(body));
 const sendPassword = (caller: Caller, method: string, path: string, body: object) =>
@@ -39,10 +44,26 @@ function pathOf(...parts: string[]): string {
   return parts.map(encodeURIComponent).join("/");
 }
 
-export function UsersPage({ usersOn, user }: { usersOn: boolean; user: string | undefined }) {
+/** The server's refusal of a name that is taken would be doubtful, as each conflict of a write without a key is. */
+async function unusedName(kind: "user" | "role", name: string): Promise<string> {
+  const lists = await read<Record<string, (User | Role)[]>>(`${kind}s`);
+  if (lists[`${kind}s`]!.some((each) => each.name === name))
+    throw new Error(`The ${kind} "${name}" exists already. Choose another name.`);
+  return name;
+}
+
+interface PageProps {
+  readonly usersOn: boolean;
+  /** The user who is logged in. */
+  readonly user: string | undefined;
+  readonly isSecure: boolean;
+}
+
+export function UsersPage(props: PageProps) {
+  const { usersOn, user, isSecure } = props;
   const { isAdmin } = useRights();
   // Preact skips an element that stays the same. Each status would otherwise draw thousands of rows again.
-  const tables = useMemo(() => <UsersAndRoles usersOn={usersOn} />, [usersOn]);
+  const tables = useMemo(() => <UsersAndRoles {...props} />, [usersOn, user, isSecure]);
   return (
     <>
       <PageHead title="Users and roles">{user !== undefined && !needsLink && <OwnPassword />}</PageHead>
@@ -72,10 +93,12 @@ function useList<Answer>(path: string): Loaded<Answer> {
   return useLoad(load, [], everyMs);
 }
 
-function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
+function UsersAndRoles({ usersOn, user: self, isSecure }: PageProps) {
   const users = useList<{ users: User[] }>("users");
   const roles = useList<{ roles: Role[] }>("roles");
   const roleNames = roles.data?.roles.map(({ name }) => name).filter((name) => name !== admin) ?? [];
+  const isFixed = (name: string): boolean => isSecure && name === keyHolder;
+  const holdersOf = (role: string) => <Holders role={role} users={users.data?.users} />;
   return (
     <>
       {!usersOn && (
@@ -93,20 +116,33 @@ function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
           columns={{
             Name: ({ name }) => <b>{name}</b>,
             Roles: ({ name, roles: own }) =>
-              own.map((role) => (
-                <Grant
-                  key={role}
-                  text={role}
-                  owner={name}
-                  revoke={(_, caller) => write(caller, "DELETE", pathOf("users", name, "roles", role))}
+              isFixed(name)
+                ? own.join(", ")
+                : own.map((role) => (
+                    <Grant
+                      key={role}
+                      text={role}
+                      owner={name}
+                      revoke={(_, caller) => write(caller, "DELETE", pathOf("users", name, "roles", role))}
+                    >
+                      {name === self && role === admin && (
+                        <Answer
+                          tone="warn"
+                          text="You lose the role admin, and with it this page. Only another administrator can give it back."
+                        />
+                      )}
+                    </Grant>
+                  )),
+            Actions: (user) =>
+              isFixed(user.name) ? (
+                <small>The holder of the cluster key cannot be changed.</small>
+              ) : (
+                <UserActions
+                  name={user.name}
+                  isSelf={user.name === self}
+                  otherRoles={[...roleNames, admin].filter((role) => !user.roles.includes(role))}
                 />
-              )),
-            Actions: (user) => (
-              <UserActions
-                name={user.name}
-                otherRoles={[...roleNames, admin].filter((role) => !user.roles.includes(role))}
-              />
-            ),
+              ),
           }}
         />
       </Card>
@@ -127,9 +163,12 @@ function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
                       text={describePermission(permission)}
                       owner={name}
                       revoke={(_, caller) => post(caller, pathOf("roles", name, "revoke"), permission)}
-                    />
+                    >
+                      {holdersOf(name)}
+                    </Grant>
                   )),
-            Actions: (role) => role.name !== admin && <RoleActions {...role} />,
+            Actions: (role) =>
+              role.name !== admin && <RoleActions {...role}>{holdersOf(role.name)}</RoleActions>,
           }}
         />
       </Card>
@@ -146,7 +185,10 @@ function NewUser() {
       title="New user"
       verb="Add"
       submit={async (field, caller) =>
-        sendPassword(caller, "POST", "users", { name: field("name"), password: passwordIn(field) })
+        sendPassword(caller, "POST", "users", {
+          password: passwordIn(field),
+          name: await unusedName("user", field("name")),
+        })
       }
     >
       <Field label="Name" name="name" required />
@@ -190,14 +232,28 @@ function NewRole() {
       label="New role"
       title="New role"
       verb="Add"
-      submit={(field, caller) => post(caller, "roles", { name: field("name") })}
+      submit={async (field, caller) =>
+        post(caller, "roles", { name: await unusedName("role", field("name")) })
+      }
     >
       <Field label="Name" name="name" required />
     </ChangeButton>
   );
 }
 
-function Grant({ text, owner, revoke }: { text: string; owner: string; revoke: Submit }) {
+function Holders({ role, users }: { role: string; users: readonly User[] | undefined }) {
+  if (users === undefined) return <p>This affects all users of the role.</p>;
+  const names = users.filter(({ roles }) => roles.includes(role)).map(({ name }) => name);
+  if (names.length === 0) return <p>No user has this role.</p>;
+  return (
+    <p class="note warn">
+      This affects {count(names.length)} {names.length === 1 ? "user" : "users"}:{" "}
+      {firstOf(names.slice(0, namedUsersMax), names.length)}.
+    </p>
+  );
+}
+
+function Grant({ text, owner, revoke, children }: Parent & { text: string; owner: string; revoke: Submit }) {
   return (
     <span class="grant">
       {text}
@@ -209,6 +265,7 @@ function Grant({ text, owner, revoke }: { text: string; owner: string; revoke: S
         submit={revoke}
       >
         <p>This takes effect at once.</p>
+        {children}
       </ChangeButton>
     </span>
   );
@@ -228,7 +285,7 @@ function passwordIn(field: (name: string) => string): string {
   return field("password");
 }
 
-function Deletion({ kind, name }: { kind: "user" | "role"; name: string }) {
+function Deletion({ kind, name, children }: Parent & { kind: "user" | "role"; name: string }) {
   return (
     <ChangeButton
       class="quiet danger"
@@ -237,11 +294,35 @@ function Deletion({ kind, name }: { kind: "user" | "role"; name: string }) {
       submit={(_, caller) => write(caller, "DELETE", pathOf(`${kind}s`, name))}
     >
       <p>You cannot undo this.</p>
+      {children}
     </ChangeButton>
   );
 }
 
-function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly string[] }) {
+function RoleChoice({ user, roles }: { user: string; roles: readonly string[] }) {
+  const [chosen, choose] = useState("");
+  return (
+    <>
+      <Select label="Role" name="role" options={roles} choose={choose} />
+      {chosen === admin && (
+        <Answer
+          tone="warn"
+          text={`${user} can then read and change all keys, download backups, and change the members and all users, including you.`}
+        />
+      )}
+    </>
+  );
+}
+
+function UserActions({
+  name,
+  isSelf,
+  otherRoles,
+}: {
+  name: string;
+  isSelf: boolean;
+  otherRoles: readonly string[];
+}) {
   return (
     <>
       <ChangeButton
@@ -250,7 +331,7 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
         title={`Grant a role to ${name}`}
         submit={(field, caller) => write(caller, "PUT", pathOf("users", name, "roles", field("role")))}
       >
-        <Select label="Role" name="role" options={otherRoles} />
+        <RoleChoice user={name} roles={otherRoles} />
       </ChangeButton>
       <ChangeButton
         class="quiet"
@@ -262,13 +343,24 @@ function UserActions({ name, otherRoles }: { name: string; otherRoles: readonly 
         }
       >
         <PasswordFields />
+        {isSelf ? (
+          <Answer tone="warn" text="This is your own user. Your login ends, and you need the new password." />
+        ) : (
+          <p>All logins of {name} end, and its clients need the new password.</p>
+        )}
       </ChangeButton>
-      <Deletion kind="user" name={name} />
+      <Deletion kind="user" name={name}>
+        {isSelf ? (
+          <Answer tone="warn" text="This is your own user. Your login ends, and you cannot log in again." />
+        ) : (
+          <p>All logins of {name} end, and its clients lose their access.</p>
+        )}
+      </Deletion>
     </>
   );
 }
 
-function RoleActions({ name, permissions }: Role) {
+function RoleActions({ name, permissions, children }: Parent & Role) {
   const grant = (caller: Caller, request: object) => post(caller, pathOf("roles", name, "grant"), request);
   return (
     <>
@@ -278,7 +370,9 @@ function RoleActions({ name, permissions }: Role) {
         title={`Grant a permission to ${name}`}
         content={(close) => <GrantForm present={permissions} grant={grant} close={close} />}
       />
-      <Deletion kind="role" name={name} />
+      <Deletion kind="role" name={name}>
+        {children}
+      </Deletion>
     </>
   );
 }

@@ -37,6 +37,7 @@ interface Progress {
   readonly scopeId: string;
   readonly position: Position;
   rows: ReturnType<typeof rowOf>[];
+  isPaused: boolean;
 }
 
 /** These outlast the page and the login, so that the watch continues when the user comes back. */
@@ -108,19 +109,21 @@ export function WatchPage({ asked, revision }: { asked: Scope; revision: number 
 
 function Changes({ scope, revision }: { scope: Scope; revision: number | undefined }) {
   const [progress] = useState(() => {
-    if (last?.scopeId !== idOf(scope)) last = { scopeId: idOf(scope), position: {}, rows: [] };
+    if (last?.scopeId !== idOf(scope))
+      last = { scopeId: idOf(scope), position: {}, rows: [], isPaused: false };
     return last;
   });
   progress.position.openedAt ??= revision;
   const [rows, setRows] = useState(progress.rows);
   const [lateStart, setLateStart] = useState(progress.position.lateStart);
-  const [isPaused, setPaused] = useState(false);
+  const [isPaused, setPaused] = useState(progress.isPaused);
+  progress.isPaused = isPaused;
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
   const [delay, delayed] = useState<Error>();
   const [shown, show] = useState<{ name: string; revision: number }>();
   const isSuspended = useSuspension(progress.position);
-  useWaitingForData(!isConnected && !error);
+  useWaitingForData(!isConnected && !error && !isPaused);
   useLayoutEffect(() => {
     if (isPaused || isSuspended) return undefined;
     const events = (all: KeyEvent[]) => {

@@ -7,6 +7,7 @@ import {
   type RequestOptions,
   request,
   tokenOfTab,
+  unreadable,
 } from "./api.ts";
 import { hexOf } from "./byte-text.ts";
 
@@ -43,6 +44,15 @@ export class DoubtfulRefusal extends ApiError {
       code,
     );
   }
+}
+
+/** Whether an earlier copy of the same request can have caused the refusal. The texts about users are replicated state. */
+function mayBeOwnEffect(method: string, error: ApiError): boolean {
+  if (!conflictStatuses.some((status) => hasStatus(error, status))) return false;
+  if (error.code !== "ErrUsers") return true;
+  const effect =
+    method === "DELETE" ? /" does not (exist|have)/ : /" (exists already|has no such permission)/;
+  return effect.test(error.message);
 }
 
 /** A proxy's own 4xx is a refusal. It may send any other answer after it has passed the request on. */
@@ -94,9 +104,17 @@ export function writeOnce(
   options: RequestOptions = {},
 ): Promise<Response> {
   return attempt(caller, method, path, options).catch((error) => {
-    if (conflictStatuses.some((status) => hasStatus(error, status))) throw new DoubtfulRefusal(error);
+    if (mayBeOwnEffect(method, error)) throw new DoubtfulRefusal(error);
     throw mayBeApplied(error) ? new UnknownOutcome(error) : error;
   });
+}
+
+/** Reads the body of a write's answer. A lost body is no failure of the write. */
+export function answerOf<Answer>(response: Response): Promise<Answer> {
+  return response
+    .json()
+    .catch(unreadable)
+    .catch((error) => Promise.reject(new UnknownOutcome(error)));
 }
 
 /** Like `writeOnce`, but finds out an unknown outcome by repeating the write with its idempotency key, if the cluster can. */

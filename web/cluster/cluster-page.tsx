@@ -1,11 +1,10 @@
 import { isError, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
 import type { NodeStatus } from "../../src/api/status.ts";
 import { useRights } from "../access/use-rights.ts";
-import { ApiError, needsLink, request } from "../api.ts";
+import { needsLink, request } from "../api.ts";
 import { Button } from "../parts/controls.tsx";
-import { download } from "../parts/download.ts";
+import { type FetchFile, startDownload } from "../parts/downloads.tsx";
 import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.tsx";
-import { useAction } from "../parts/use-action.ts";
 import { count, size } from "../quantities.ts";
 import { Chart } from "./chart.tsx";
 import { describeCondition, SharedConditions } from "./conditions.tsx";
@@ -13,22 +12,25 @@ import { backupHealthOf, backupLagOf, progressOf, restoreTestOf, type Status } f
 import { RoleCard } from "./role.tsx";
 import type { Cluster, Size } from "./use-cluster.ts";
 
-export function ClusterPage({ data, error, usersOn }: Cluster & { usersOn: boolean }) {
-  const backup = useAction();
+export function ClusterPage({ data, error, oldSince, usersOn }: Cluster & { usersOn: boolean }) {
   const { isAdmin } = useRights();
   const points = data?.points ?? [];
   return (
     <>
       <PageHead title="Cluster">
         {isAdmin && (
-          <Button aria-busy={backup.isBusy} onClick={() => backup.run("Download backup", downloadBackup)}>
-            {backup.isBusy ? "Downloading…" : "Download backup"}
-          </Button>
+          <Button onClick={() => startDownload("Download backup", fetchBackup)}>Download backup</Button>
         )}
       </PageHead>
-      <Problem error={error ?? backup.error} />
+      <Problem error={error} />
       {data && !error && (
         <>
+          {oldSince && (
+            <p class="note warn">
+              The server has not answered since {oldSince.toLocaleTimeString()}. This page shows the cluster
+              as it was then.
+            </p>
+          )}
           <Summary status={data.status} held={data.held} usersOn={usersOn} />
           <RoleCard status={data.status} />
           <Members status={data.status} />
@@ -52,14 +54,22 @@ export function ClusterPage({ data, error, usersOn }: Cluster & { usersOn: boole
   );
 }
 
-/** The file appears only when all of it has arrived. */
-async function downloadBackup(): Promise<void> {
-  const response = await request("GET", "snapshot", { signal: null });
-  const content = await response.blob().catch(() => {
-    throw new ApiError(0, "The backup did not arrive completely. Try again, or use kvraft snapshot save.");
+const fetchBackup: FetchFile = async (signal, report) => {
+  const { body, headers } = await request("GET", "snapshot", { signal });
+  const length = headers.get("Content-Length");
+  let received = 0;
+  const counter = new TransformStream<Uint8Array, Uint8Array>({
+    transform(chunk, next) {
+      received += chunk.length;
+      report(length === null ? size(received) : `${size(received)} of ${size(Number(length))}`);
+      next.enqueue(chunk);
+    },
   });
-  download(`backup-${response.headers.get("Kvraft-Revision")}.kvraft`, content);
-}
+  const content = await new Response(body!.pipeThrough(counter)).blob().catch(() => {
+    throw new Error("The backup did not arrive completely. Try again, or use kvraft snapshot save.");
+  });
+  return { name: `backup-${headers.get("Kvraft-Revision")}.kvraft`, content };
+};
 
 const delay = (ms: number | undefined) => (ms === undefined ? "–" : `${ms}\u00a0ms`);
 const nameOf = ({ name, address }: NodeStatus) => name ?? address;

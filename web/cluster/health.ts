@@ -58,8 +58,9 @@ export function restoreTestOf(status: Status): Health | undefined {
   return passed === "" ? { tone: "plain", text: "None yet" } : { tone: "good", text: `Passed ${passed}` };
 }
 
-export function healthOf(status: Status | undefined, error: Error | undefined): Health {
+export function healthOf(status: Status | undefined, error: Error | undefined, isOld = false): Health {
   if (error) return { tone: "bad", text: "No status" };
+  if (isOld) return { tone: "warn", text: "Data is old" };
   if (status === undefined) return { tone: "plain", text: "Connecting" };
   const { health, members } = judgeCluster(status.nodes);
   if (health === "unavailable" || health === "unreachable") return { tone: "bad", text: "No leader" };

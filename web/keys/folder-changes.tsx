@@ -4,13 +4,15 @@ import { useRights } from "../access/use-rights.ts";
 import { keyIn } from "../byte-text.ts";
 import { Button, Dialog, Form, type Submit } from "../parts/controls.tsx";
 import { HideValuesSwitch } from "../parts/hidden-values.tsx";
-import { emptyKey, Problem, Table } from "../parts/layout.tsx";
+import { Answer, emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
+import { UnknownOutcome } from "../write.ts";
 import { type Changes, valuesOf, withValues } from "./change-values.tsx";
 import {
   changesIn,
   EffectTable,
+  FoundDone,
   Outcome,
   previewRollback,
   type Rollback,
@@ -71,7 +73,7 @@ function ChangeList({
         <Table
           rows={data?.changes}
           idOf={({ revision }) => revision}
-          empty="The history has no change of these keys."
+          empty={`The history has no ${newest ? "older " : ""}change of these keys.`}
           columns={{
             Revision: ({ revision }) => revision,
             Time: timeOf,
@@ -136,23 +138,33 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
   };
   const [extent, setExtent] = useState<"whole" | "part">("whole");
   const [done, setDone] = useState<Rollback>();
-  // The preview loads again after the undo.
+  // The keys of an undo that has been or may have been made. The preview loads again after it, and then finds them changed.
   const [expected, setExpected] = useState(0);
   const { data: preview, error } = previews[extent];
-  const shown = done ?? preview;
   const [keys, partKeys] = [preview, previews.part.data].map((each) => (each ? changesIn(each) : 0)) as [
     number,
     number,
   ];
   const isOver = done !== undefined || keys === 0;
+  const seemsDone = done === undefined && keys < expected;
+  const shown = seemsDone || done?.dryRun ? undefined : (done ?? preview);
   const offersPart =
-    done === undefined && (preview ?? error) !== undefined && partKeys > 0 && partKeys !== keys;
+    done === undefined && !seemsDone && (preview ?? error) !== undefined && partKeys > 0 && partKeys !== keys;
+  const previewPart = (): void => {
+    setExtent("part");
+    setExpected(0);
+  };
   const confirm: Submit = async (_, caller) => {
     if (isOver) return close();
-    setDone(
-      await sendRollback(caller, "undo", { ...queries[extent], revision, previewed: preview!.revision }),
-    );
     setExpected(keys);
+    try {
+      setDone(
+        await sendRollback(caller, "undo", { ...queries[extent], revision, previewed: preview!.revision }),
+      );
+    } catch (failure) {
+      if (!(failure instanceof UnknownOutcome)) setExpected(0);
+      throw failure;
+    }
   };
   return (
     <Form
@@ -160,16 +172,20 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
       {...(!isOver && { cancel: close })}
       submit={confirm}
       // A click that is meant for Close must not hit Undo, which appears with the preview.
-      choices={!shown && !error && <Button onClick={close}>Cancel</Button>}
+      choices={!preview && !error && <Button onClick={close}>Cancel</Button>}
     >
       <Problem error={done ? undefined : error} />
+      {seemsDone && (
+        <Answer
+          tone="warn"
+          text={"The keys have changed since the preview, probably by your undo. Check that in Changes."}
+        />
+      )}
+      {done?.dryRun && <FoundDone />}
       {shown && (
-        <>
-          <Outcome changed={done ? changesIn(done) : 0} expected={expected}>
-            {statusOf(shown, extent === "part")}
-          </Outcome>
-          <EffectTable keys={shown.keys} />
-        </>
+        <Outcome changed={done ? changesIn(done) : 0} expected={done ? expected : 0}>
+          {statusOf(shown, extent === "part")}
+        </Outcome>
       )}
       {!seesAll && !isOver && (
         <p>
@@ -180,9 +196,10 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
       {offersPart && (
         <p>
           A partial undo takes back only the unchanged keys of this list, which can leave half of a
-          transaction. <Button onClick={() => setExtent("part")}>Preview a partial undo</Button>
+          transaction. <Button onClick={previewPart}>Preview a partial undo</Button>
         </p>
       )}
+      {shown && <EffectTable keys={shown.keys} />}
     </Form>
   );
 }

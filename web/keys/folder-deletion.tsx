@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
 import { queryOf } from "../access/scope.ts";
-import { hasStatus, unreadable } from "../api.ts";
+import { hasStatus } from "../api.ts";
 import { keyIn, withVisibleEnds } from "../byte-text.ts";
 import { Button, DialogButton, Form, type Submit } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
-import { takesIdempotencyKeys, write, writeOnce } from "../write.ts";
-import { EffectTable, Outcome, type Rollback, sendRollback } from "./folder-rollback.tsx";
+import { answerOf, takesIdempotencyKeys, write, writeOnce } from "../write.ts";
+import { EffectTable, FoundDone, Outcome, type Rollback, sendRollback } from "./folder-rollback.tsx";
 import { countOf, pagesOf, rowsMax } from "./listing.ts";
 
 /** The search for leases reads the values too, so it ends after this many pages of at most 1 MiB. */
@@ -55,7 +55,7 @@ function Steps({ prefix, deleted, close }: DeletionProps & { readonly close: () 
         isCertain = false;
         return writeOnce(caller, "DELETE", "kv", { query, signal: null });
       });
-      setDeletion({ ...(await response.json().catch(unreadable)), expected: isCertain ? 0 : (total ?? 1) });
+      setDeletion({ ...(await answerOf<Deletion>(response)), expected: isCertain ? 0 : (total ?? 1) });
       deleted();
     };
     return (
@@ -88,6 +88,8 @@ function Steps({ prefix, deleted, close }: DeletionProps & { readonly close: () 
         <Outcome changed={deletion.deleted} expected={deletion.expected}>
           Deleted {keysText(deletion.deleted)}.
         </Outcome>
+      ) : undos.some(({ dryRun }) => dryRun) ? (
+        rest.length === 0 && <FoundDone>{left.length > 0 && "These are the exceptions:"}</FoundDone>
       ) : (
         <Outcome changed={restored} expected={rest.length === 0 ? deletion.deleted - skipped : 0}>
           Brought back {count(restored)} of {keysText(deletion.deleted)}.

@@ -1,13 +1,12 @@
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { isPrefix, nameOf, phraseOf, queryOf, type Scope } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
 import { hexKey } from "../api.ts";
 import { keyIn, previewOf, withVisibleEnds } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
-import { download } from "../parts/download.ts";
+import { type FetchFile, startDownload } from "../parts/downloads.tsx";
 import { ListedValue } from "../parts/hidden-values.tsx";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
-import { useAction } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { keysText } from "../quantities.ts";
 import { lastFolderOf } from "../separators.ts";
@@ -19,13 +18,20 @@ import { readKeys } from "./local-copy.tsx";
 
 const keysPerPage = 50;
 
-/** Saves the lines that `kvraft export` would write. The file appears only when all of it has arrived. */
-async function exportKeys(scope: Scope): Promise<void> {
-  const parts: Blob[] = [];
-  for await (const { records } of pagesOf({ ...queryOf(scope), limit: rowsMax }))
-    parts.push(new Blob(records.map((record) => `${JSON.stringify(record)}\n`)));
-  const words = nameOf(scope).match(/[\p{L}\p{N}]+/gu) ?? ["keys"];
-  download(`${words.join("-").slice(0, 100)}.jsonl`, new Blob(parts));
+/** Fetches the lines that `kvraft export` would write. */
+function exportOf(scope: Scope): FetchFile {
+  return async (signal, report) => {
+    const parts: Blob[] = [];
+    let keys = 0;
+    for await (const { records } of pagesOf({ ...queryOf(scope), limit: rowsMax })) {
+      signal.throwIfAborted();
+      parts.push(new Blob(records.map((record) => `${JSON.stringify(record)}\n`)));
+      keys += records.length;
+      report(`${keysText(keys)} so far`);
+    }
+    const words = nameOf(scope).match(/[\p{L}\p{N}]+/gu) ?? ["keys"];
+    return { name: `${words.join("-").slice(0, 100)}.jsonl`, content: new Blob(parts) };
+  };
 }
 
 /** Shows all keys of a scope that the user may read, also those of deeper folders. */
@@ -37,15 +43,22 @@ export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: s
   const [passed, setPassed] = useState<readonly string[]>([]);
   const after = passed.length === 0 ? undefined : hexKey(passed.at(-1)!);
   const page = useLoad(
-    () => readKeys<Listing>("kv", { ...queryOf(scope), after, limit: keysPerPage }),
+    async () => ({
+      ...(await readKeys<Listing>("kv", { ...queryOf(scope), after, limit: keysPerPage })),
+      after,
+    }),
     [after],
     "change",
   );
+  // Another writer can delete all keys of the last page. The page before it then becomes the last.
+  const isPastEnd = page.data?.after !== undefined && page.data.records.length === 0;
+  useLayoutEffect(() => {
+    if (isPastEnd && page.data?.after === after) setPassed(passed.slice(0, -1));
+  }, [page.data]);
   // A count reads the whole range, which is too much for each letter of a search.
   const isFolder = prefix !== "" && lastFolderOf(prefix) === prefix;
   const total = useLoad(async () => (isFolder ? countOf(scope) : undefined), [], "change");
-  const exporting = useAction();
-  const records = page.data?.records;
+  const records = isPastEnd ? undefined : page.data?.records;
   const hasKeys = records !== undefined && records.length > 0;
   const noKeys = mayEditAll
     ? "Add a key with New key, or many with kvraft import."
@@ -61,12 +74,7 @@ export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: s
         </h2>
         {total.data !== undefined && <small>{keysText(total.data)}</small>}
         {hasKeys && (
-          <Button
-            aria-busy={exporting.isBusy}
-            onClick={() => exporting.run(`Export ${phraseOf(scope)}`, () => exportKeys(scope))}
-          >
-            {exporting.isBusy ? "Exporting…" : "Export"}
-          </Button>
+          <Button onClick={() => startDownload(`Export ${phraseOf(scope)}`, exportOf(scope))}>Export</Button>
         )}
         <ChangesButton scope={scope} />
         {prefix !== "" && mayEditAll && (
@@ -76,7 +84,7 @@ export function FolderDetails({ scope, linkOf }: { scope: Scope; linkOf: (key: s
           </>
         )}
       </div>
-      <Problem error={page.error ?? total.error ?? exporting.error} />
+      <Problem error={page.error ?? total.error} />
       <Table
         rows={records}
         idOf={keyIn}

@@ -1,11 +1,11 @@
 import { useState } from "preact/hooks";
 import { queryOf } from "../access/scope.ts";
-import { type Query, request, unreadable } from "../api.ts";
+import { answerMsMax, type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import { DialogButton, Field, Form, type Submit } from "../parts/controls.tsx";
 import { Answer, emptyKey, type Parent, Table } from "../parts/layout.tsx";
 import { keysText } from "../quantities.ts";
-import { type Caller, writeOnce } from "../write.ts";
+import { answerOf, type Caller, UnknownOutcome, writeOnce } from "../write.ts";
 
 const effects = {
   restore: "comes back",
@@ -26,14 +26,37 @@ export interface Rollback {
 type Path = "rollback" | "undo";
 
 /** A large rollback or undo takes long, so neither it nor its preview has a timeout. */
-export async function previewRollback(path: Path, query: Query): Promise<Rollback> {
-  return (await request("POST", path, { query: { ...query, dryRun: 1 }, signal: null }))
-    .json()
-    .catch(unreadable);
+export async function previewRollback(
+  path: Path,
+  query: Query,
+  signal: AbortSignal | null = null,
+): Promise<Rollback> {
+  return (await request("POST", path, { query: { ...query, dryRun: 1 }, signal })).json().catch(unreadable);
 }
 
+/** If the answer is lost, returns a new preview in its place, provided that this finds all keys as they should be. */
 export async function sendRollback(caller: Caller, path: Path, query: Query): Promise<Rollback> {
-  return (await writeOnce(caller, "POST", path, { query, signal: null })).json().catch(unreadable);
+  try {
+    return await answerOf(await writeOnce(caller, "POST", path, { query, signal: null }));
+  } catch (error) {
+    if (!(error instanceof UnknownOutcome)) throw error;
+    const rest = await previewRollback(
+      path,
+      { ...query, previewed: undefined },
+      AbortSignal.timeout(answerMsMax),
+    ).catch(() => {});
+    if (rest && changesIn(rest) + rest.counts.conflict === 0) return rest;
+    throw error;
+  }
+}
+
+/** The outcome of a write for which `sendRollback` has returned a preview. */
+export function FoundDone({ children }: Parent) {
+  return (
+    <p role="status">
+      Done. The answer was lost, but a check has found the keys as they were then. {children}
+    </p>
+  );
 }
 
 export const changesIn = ({ counts }: Rollback) => counts.restore + counts.revert + counts.delete;
@@ -93,11 +116,15 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
   if (done)
     return (
       <Form key="done" verb="Close" submit={async () => close()}>
-        <Outcome changed={changesIn(done)} expected={count}>
-          Rolled back {keysText(changesIn(done))}. To undo that, roll back to revision {revision}.
-          {counts.conflict > 0 &&
-            ` Left ${keysText(counts.conflict)} that ${author ? "others have changed too" : "changed after the preview"}.`}
-        </Outcome>
+        {done.dryRun ? (
+          <FoundDone>To undo that, roll back to revision {shown.revision}.</FoundDone>
+        ) : (
+          <Outcome changed={changesIn(done)} expected={count}>
+            Rolled back {keysText(changesIn(done))}. To undo that, roll back to revision {revision}.
+            {counts.conflict > 0 &&
+              ` Left ${keysText(counts.conflict)} that ${author ? "others have changed too" : "changed after the preview"}.`}
+          </Outcome>
+        )}
         {counts.conflict > 0 && <EffectTable keys={keys.filter(({ action }) => action === "conflict")} />}
       </Form>
     );

@@ -4,8 +4,8 @@ import { useRights } from "../access/use-rights.ts";
 import { hasStatus, request } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil } from "../cluster/clock.ts";
-import { Button, Repeating } from "../parts/controls.tsx";
-import { Answer, emptyKey, Facts, Problem } from "../parts/layout.tsx";
+import { ActionNotes, Button } from "../parts/controls.tsx";
+import { emptyKey, Facts, Problem } from "../parts/layout.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { count, duration } from "../quantities.ts";
@@ -103,8 +103,7 @@ function ReadableKey({ name }: DetailsProps) {
           )}
         </div>
         <Problem error={error} />
-        <Repeating action={action} />
-        <Answer text={error ? undefined : action.error?.message} />
+        <ActionNotes action={action} shownError={error} />
         {version && <Facts of={factsOf(version)} />}
         {value && <KeyValue name={name} value={value} />}
         {version === null && (

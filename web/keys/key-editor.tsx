@@ -2,7 +2,7 @@ import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { hasStatus } from "../api.ts";
 import { type Bytes, hexOf, keyOfTyped, plainTextOf, textOf, typedFormOf, utf8 } from "../byte-text.ts";
 import type { Format } from "../editor/main.ts";
-import { Button, Dialog, Field, Form, Repeating } from "../parts/controls.tsx";
+import { ActionNotes, Button, Dialog, Field, Form } from "../parts/controls.tsx";
 import { Answer, Problem } from "../parts/layout.tsx";
 import { linkTo, routeNow, useWindowEvent } from "../parts/route.ts";
 import { useAction, useIsMounted } from "../parts/use-action.ts";
@@ -88,7 +88,8 @@ function warningOf(script: EditorScript, format: Format | undefined, value: Byte
  * warns before a broken value replaces valid JSON or YAML.
  */
 function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
-  const { key, proposal, typedKey, version, draft, ttl } = edit;
+  const { key, proposal, typedKey, version, draft } = edit;
+  const ttl = edit.ttl.trim().replace(/^none$/, "");
   const isMounted = useIsMounted();
   const [savedAt, setSavedAt] = useState<number>();
   const [conflict, setConflict] = useState<Conflict>();
@@ -117,7 +118,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
     change({ version: saved });
   };
   const save = async (caller: Caller): Promise<void> => {
-    if (ttl.trim() === "keep" && version?.expires && !seen?.expires)
+    if (ttl === "keep" && version?.expires && !seen?.expires)
       throw new Error("The key has no TTL to keep any more. Enter a new one, or empty the field.");
     const hasNewLease = seen?.lease !== undefined && seen.lease !== version?.lease;
     if (hasNewLease && leaseChoice === undefined)
@@ -127,7 +128,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
     const newWarning = draft && !warning && warningOf(script, format, value);
     if (newWarning) return setWarned({ draft, warning: newWarning });
     try {
-      const revision = await putKey(caller, key, seen && { ...seen, lease }, value, ttl.trim());
+      const revision = await putKey(caller, key, seen && { ...seen, lease }, value, ttl);
       if (isMounted()) await finish(revision);
     } catch (error) {
       if (!version || !hasStatus(error, 412)) throw error;
@@ -176,7 +177,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
           <Field
             label="TTL"
             name="ttl"
-            value={ttl}
+            value={edit.ttl}
             placeholder="empty for none, or such as 30s, 10m, 24h"
             onInput={(event) => change({ ttl: event.currentTarget.value })}
           />
@@ -187,7 +188,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
         <LifetimeChanges
           before={version}
           stored={conflict.stored}
-          ttl={ttl.trim()}
+          ttl={ttl}
           chosen={leaseChoice}
           choose={chooseLease}
         />
@@ -199,8 +200,7 @@ function KeyForm({ edit, script }: { edit: Edit; script: EditorScript }) {
         />
       )}
       <Answer tone="warn" text={warning} />
-      <Repeating action={overwriting} />
-      <Answer text={overwriting.error?.message} />
+      <ActionNotes action={overwriting} />
     </Form>
   );
 }

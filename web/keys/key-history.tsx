@@ -3,9 +3,9 @@ import { scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
 import { hasStatus, hexKey } from "../api.ts";
 import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
-import { Button, Dialog, Repeating } from "../parts/controls.tsx";
+import { ActionNotes, Button, Dialog } from "../parts/controls.tsx";
 import { ListedValue } from "../parts/hidden-values.tsx";
-import { Answer, Badge, Card, Problem, Table } from "../parts/layout.tsx";
+import { Badge, Card, Problem, Table } from "../parts/layout.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { changedLines } from "./changed-lines.ts";
@@ -68,12 +68,11 @@ export function History({ name, current }: { name: string; current: Version | nu
   return (
     <Card title="History" actions={pages}>
       <Problem error={error} />
-      <Repeating action={action} />
-      <Answer text={error ? undefined : action.error?.message} />
+      <ActionNotes action={action} shownError={error} />
       <Table
         rows={data?.versions}
         idOf={({ revision }) => revision}
-        empty="The history has no version of this key."
+        empty={`The history has no ${newest ? "older " : ""}version of this key.`}
         columns={{
           Revision: ({ revision }) => revision,
           Time: timeOf,

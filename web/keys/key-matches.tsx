@@ -3,7 +3,7 @@ import type { Rights } from "../access/rights.ts";
 import { queryOfRange } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
 import { isOutage } from "../api.ts";
-import { bytesIn, escapedExceptEnds, hexOf, unescaped, withVisibleEnds } from "../byte-text.ts";
+import { bytesIn, escapedExceptEnds, unescaped, withVisibleEnds } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
 import { useWindowEvent } from "../parts/route.ts";
@@ -20,6 +20,8 @@ const keysPerRound = 100_000;
 interface Found {
   readonly matches: readonly string[];
   readonly searched: number;
+  /** Whether a key contains the text, also one that the tree shows. */
+  readonly hasHit?: boolean;
   readonly state: "searching" | "paused" | "done";
   readonly error?: Error;
 }
@@ -36,19 +38,21 @@ async function* search(part: string, rights: Rights): AsyncGenerator<Found, unde
   const wanted = [part, escapedExceptEnds(partBytes)].map((form) => form.toLowerCase());
   const matches: string[] = [];
   let searched = 0;
-  const found = (state: Found["state"]) => ({ matches: [...matches], searched, state });
+  let hasHit = false;
+  const found = (state: Found["state"]) => ({ matches: [...matches], searched, hasHit, state });
   for await (const { records } of readableNames(rights)) {
     for (const record of records) {
       const bytes = bytesIn(record, "key")!;
       const typed = escapedExceptEnds(bytes);
       const key = withVisibleEnds(typed);
       const forms = [decoder.decode(bytes), typed, key].map((form) => form.toLowerCase());
-      const isMatch =
-        forms.some((form) => wanted.some((each) => form.includes(each))) &&
-        hexOf(bytes.subarray(0, partBytes.length)) !== hexOf(partBytes);
+      const isHit = forms.some((form) => wanted.some((each) => form.includes(each)));
+      const isInTree = partBytes.every((byte, at) => bytes[at] === byte);
+      const isMatch = isHit && !isInTree;
       const isFull = isMatch && matches.length > 0 && matches.length % matchesPerRound === 0;
       if (isFull || (searched > 0 && searched % keysPerRound === 0)) yield found("paused");
       searched++;
+      hasHit ||= isHit || isInTree;
       if (isMatch) matches.push(key);
     }
     yield found("searching");
@@ -94,12 +98,13 @@ export function KeyMatches({ part, selected, linkOf }: MatchesProps) {
     setFound({ ...found, state: "searching" });
     setRound(round + 1);
   };
-  const { matches, searched, state, error } = found;
-  if (state === "done" && matches.length === 0 && !error) return null;
+  const { matches, searched, hasHit, state, error } = found;
+  if (state === "done" && matches.length === 0 && hasHit && !error) return null;
+  const title = hasHit || error ? "Keys that contain it" : "No key contains this text";
   return (
     <section class="matches" aria-label="Keys that contain the text">
       <small role="status">
-        {state === "searching" ? "Searching inside of keys…" : "Keys that contain it"}
+        {state === "searching" ? "Searching inside of keys…" : title}
         {state === "paused" && `, among the first ${keysText(searched)}`}
       </small>
       <Problem error={error} />

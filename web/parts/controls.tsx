@@ -1,9 +1,9 @@
 import { type ComponentChildren, type ComponentProps, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Caller } from "../write.ts";
-import { Answer, type Parent } from "./layout.tsx";
+import { Answer, HoldRows, type Parent } from "./layout.tsx";
 import { useWindowEvent } from "./route.ts";
-import { type Action, useAction, useIsMounted } from "./use-action.ts";
+import { type Action, toneOf, useAction, useIsMounted } from "./use-action.ts";
 
 /** Whether the server takes writes over HTTP. The server enforces this; the page only disables its buttons. */
 export const MayWrite = createContext(false);
@@ -33,15 +33,17 @@ export function Select({
   label,
   name,
   options,
+  choose,
 }: {
   label: string;
   name: string;
   options: readonly string[];
+  choose: (option: string) => void;
 }) {
   return (
     <label>
       {label}
-      <select name={name} required>
+      <select name={name} required onChange={(event) => choose(event.currentTarget.value)}>
         {["", ...options].map((option) => (
           // A browser collapses the ordinary spaces in the text of an option.
           <option key={option} value={option}>
@@ -70,8 +72,18 @@ export function Choice<Option extends string>(props: {
   );
 }
 
-/** Shows that the write of an action is being repeated. */
-export function Repeating({ action: { delay, stop } }: { action: Action }) {
+/** Shows that the write of an action is being repeated, or the action's error, unless that is `shownError` again. */
+export function ActionNotes({
+  action: { delay, error, stop },
+  shownError,
+}: {
+  action: Action;
+  shownError?: Error | undefined;
+}) {
+  if (error)
+    return error.message === shownError?.message ? null : (
+      <Answer tone={toneOf(error)} text={error.message} />
+    );
   return delay ? (
     <div class="dismissible">
       <Answer tone="warn" text={`The console keeps trying to send your change. ${delay.message}`} />
@@ -100,6 +112,13 @@ export function Form({ verb, submit, cancel, cancelVerb = "Cancel", done, choice
   const isMounted = useIsMounted();
   const title = useContext(DialogTitle);
   const element = useRef<HTMLFormElement>(null);
+  const holdRows = useContext(HoldRows);
+  const needsRow = action.isBusy || action.error !== undefined;
+  useLayoutEffect(() => {
+    if (!needsRow) return undefined;
+    holdRows(true);
+    return () => holdRows(false);
+  }, [needsRow]);
   // A button with a new meaning must not keep the focus: Space or Enter would confirm what the user has not read.
   useLayoutEffect(() => {
     const [form, focused] = [element.current!, document.activeElement];
@@ -128,8 +147,7 @@ export function Form({ verb, submit, cancel, cancelVerb = "Cancel", done, choice
       }}
     >
       {children}
-      <Repeating action={action} />
-      <Answer text={action.error?.message} />
+      <ActionNotes action={action} />
       {choices ? (
         <div key="choices" class="buttons choices">
           {choices}

@@ -1,5 +1,5 @@
-import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { type ComponentChildren, createContext } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { linkTo } from "./route.ts";
 
 export interface Parent {
@@ -85,8 +85,18 @@ interface TableProps<Row> {
   readonly empty: string;
 }
 
+/**
+ * Lets a form in a row keep the rows of its table while its write is under way, or has an error to show. A deletion would
+ * otherwise remove its own dialog before the user has seen the outcome.
+ */
+export const HoldRows = createContext<(isHeld: boolean) => void>(() => {});
+
 /** On a narrow screen each row becomes a block, in which `data-column` labels the cells. */
-export function Table<Row>({ rows, idOf, columns, empty }: TableProps<Row>) {
+export function Table<Row>({ rows: newest, idOf, columns, empty }: TableProps<Row>) {
+  const [isHeld, hold] = useState(false);
+  const shown = useRef(newest);
+  if (!isHeld) shown.current = newest;
+  const rows = shown.current;
   if (rows === undefined) return null;
   if (rows.length === 0) return <p class="empty">{empty}</p>;
   const cells = Object.entries(columns);
@@ -102,15 +112,17 @@ export function Table<Row>({ rows, idOf, columns, empty }: TableProps<Row>) {
         </tr>
       </thead>
       <tbody>
-        {rows.map((row) => (
-          <tr key={idOf(row)}>
-            {cells.map(([name, cell]) => (
-              <td key={name} data-column={name}>
-                <div>{cell(row)}</div>
-              </td>
-            ))}
-          </tr>
-        ))}
+        <HoldRows.Provider value={hold}>
+          {rows.map((row) => (
+            <tr key={idOf(row)}>
+              {cells.map(([name, cell]) => (
+                <td key={name} data-column={name}>
+                  <div>{cell(row)}</div>
+                </td>
+              ))}
+            </tr>
+          ))}
+        </HoldRows.Provider>
       </tbody>
     </table>
   );

@@ -1,7 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isOutage } from "../api.ts";
-import type { Caller } from "../write.ts";
-import { useWindowEvent } from "./route.ts";
+import { type Caller, UnknownOutcome } from "../write.ts";
+import type { Tone } from "./layout.tsx";
 import { reloadAll } from "./use-load.ts";
 
 /** Returns a function that says whether the component still exists. */
@@ -15,6 +14,14 @@ export function useIsMounted(): () => boolean {
   );
   return () => isMounted.current;
 }
+
+export interface LateOutcome {
+  readonly text: string;
+  readonly tone: Tone;
+}
+
+/** A change that may have been saved must not look like one that has failed. */
+export const toneOf = (error: Error): Tone => (error instanceof UnknownOutcome ? "warn" : "bad");
 
 interface ActionState {
   readonly isBusy?: true;
@@ -31,7 +38,7 @@ export interface Action extends ActionState {
 
 /**
  * Runs one action at a time, keeps its error, and then reloads the page's data. If the user leaves the component
- * meanwhile, the action sends no more writes, and `LateFailures` shows its outcome with its `name`.
+ * meanwhile, the action sends no more writes, and `LateOutcomes` shows its outcome with its `name`.
  */
 export function useAction(): Action {
   const [state, setState] = useState<ActionState>({});
@@ -39,21 +46,22 @@ export function useAction(): Action {
   const running = useRef<AbortController>(undefined);
   const stop = (): void => running.current?.abort();
   useLayoutEffect(() => stop, []);
-  useWindowEvent("recovery", () => isOutage(state.error) && setState({}));
   const run: Action["run"] = (name, action) => {
     if (state.isBusy) return;
     setState({ isBusy: true });
     running.current = new AbortController();
-    const sayLate = (text: string): void =>
-      void dispatchEvent(new CustomEvent("late-failure", { detail: `${name}: ${text}` }));
+    const sayLate = (text: string, tone: Tone): void =>
+      void dispatchEvent(
+        new CustomEvent<LateOutcome>("late-outcome", { detail: { text: `${name}: ${text}`, tone } }),
+      );
     void action({
       signal: running.current.signal,
       repeating: (delay) => setState({ isBusy: true, delay }),
-      savedLate: () => sayLate("The change had already been sent, and has been saved."),
+      savedLate: () => sayLate("The change had already been sent, and has been saved.", "warn"),
     })
       .then(
         () => setState({}),
-        (error: Error) => (isMounted() ? setState({ error }) : sayLate(error.message)),
+        (error: Error) => (isMounted() ? setState({ error }) : sayLate(error.message, toneOf(error))),
       )
       .then(reloadAll);
   };

@@ -37,6 +37,8 @@ export interface UsersView {
    * Only administrators get this field.
    */
   readonly checksPeers?: boolean;
+  /** Set for an administrator of a secure cluster, which refuses changes of the key holder's user. */
+  readonly isSecure?: true;
   readonly users: readonly {
     readonly name: string;
     readonly roles: readonly string[];

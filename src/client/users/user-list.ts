@@ -41,6 +41,8 @@ export interface AuthStatus {
 export interface UserList extends AuthStatus {
   /** True if this list has all users and roles of the cluster. False if it has only the logged-in user and their roles. */
   readonly isComplete: boolean;
+  /** Only an administrator learns that the cluster is secure. */
+  readonly isSecure?: true;
   readonly users: readonly User[];
   readonly roles: readonly Role[];
   /** The generation of each user's newest password. Empty if the cluster cannot check a rotation. */
@@ -54,6 +56,7 @@ export function userListOf(json: string): UserList {
     return {
       isEnabled: view.isEnabled === true,
       isComplete: view.isComplete === true,
+      ...(view.isSecure === true && { isSecure: true }),
       checksPeers: typeof view.checksPeers === "boolean" ? view.checksPeers : undefined,
       user: nameOf(view.user) || undefined,
       users: view.users.map(({ name, roles, hasPassword, isRotating }) => ({

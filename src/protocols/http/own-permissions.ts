@@ -5,6 +5,7 @@ import { permissionJson } from "../json/records.ts";
 export function ownPermissionsOf({
   isEnabled,
   isComplete,
+  isSecure,
   user,
   users,
   roles,
@@ -13,5 +14,9 @@ export function ownPermissionsOf({
   if (own === undefined || !isEnabled) return undefined;
   const permissions = roles.flatMap(({ name, permissions }) => (own.roles.includes(name) ? permissions : []));
   // Only an administrator sees all users.
-  return { isAdmin: isComplete, permissions: permissions.map((permission) => permissionJson(permission)) };
+  return {
+    isAdmin: isComplete,
+    isSecure,
+    permissions: permissions.map((permission) => permissionJson(permission)),
+  };
 }

@@ -88,7 +88,11 @@ export class ServerHost implements HttpHost {
     if (own === undefined || !member?.authorizer.isEnabled) return undefined;
     const isAdmin = member.authorizer.rightsOf(login).is("admin");
     const list = userListOf(JSON.stringify(usersViewOf(member.users, own, isAdmin)));
-    return ownPermissionsOf({ ...list, isEnabled: true });
+    return ownPermissionsOf({
+      ...list,
+      isEnabled: true,
+      ...(isAdmin && member.authorizer.isSecure && { isSecure: true }),
+    });
   }
 
   async statusOf({ client }: HostCall): ReturnType<HttpHost["statusOf"]> {

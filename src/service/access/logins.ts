@@ -214,6 +214,7 @@ export class Logins {
         isEnabled: service.authorizer.isEnabled,
         ...(caller.login?.principal === interimLogin.principal && { user: keyHolderName }),
         ...(isComplete && { checksPeers: checksPeers() }),
+        ...(isComplete && service.authorizer.isSecure && { isSecure: true }),
       });
     };
     if (isStale && !service.authorizer.isJoining) answer(true);

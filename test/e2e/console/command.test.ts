@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "
 import { join } from "node:path";
 import { routes } from "../../../src/protocols/http/api/routes.ts";
 import { binary } from "../../support/processes/binary.ts";
+import { administrator } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { patiently, started } from "../security/main-port-cluster.ts";
@@ -89,6 +90,23 @@ describe.skipIf(chromiumPath === null)("kvraft console", () => {
     expect(await (await fetch(`${site.origin}/v1/figures`, { headers })).json()).toMatchObject({
       members: 3,
     });
+  });
+
+  test("offers no change of the key's user", async () => {
+    await using tab = await open(site);
+    await tab.go("#users");
+    await tab.button("Delete user shop").waitFor();
+    const row = tab.page.locator("tr", { hasText: "cluster-key" });
+    expect(await row.getByRole("button").count()).toBe(0);
+    expect(await row.textContent()).toContain("cannot be changed");
+    // A server's own console learns the same from the server.
+    const { user, password } = administrator;
+    const headers = { Authorization: `Basic ${btoa(`${user}:${password}`)}` };
+    const answer = await fetch(`https://${cluster.address(0)}/v1/auth`, {
+      headers,
+      tls: { rejectUnauthorized: false },
+    });
+    expect(await answer.json()).toMatchObject({ isSecure: true });
   });
 
   test("at a terminal, opens the browser with no secret in its arguments or variables", async () => {

@@ -96,7 +96,7 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
     await tab.see("shop", "[aria-label=Roles] td");
   });
 
-  test("the errors of an outage go when it ends", async () => {
+  test("the errors of an outage go when it ends, except that of a download", async () => {
     await using cluster = new Cluster({ nodes: 2 });
     const [url] = await startWithHttp(cluster);
     await cluster.client({ timeoutMs: 30_000 }).roles.add("shop");
@@ -109,7 +109,9 @@ describe.skipIf(chromiumPath === null)("the statements of the console", () => {
     for (const tab of tabs) await tab.page.getByRole("alert").first().waitFor();
     cluster.restart(1);
     await users.see("shop", "td");
-    for (const tab of tabs) await tab.page.getByRole("alert").first().waitFor({ state: "detached" });
+    await users.page.getByRole("alert").first().waitFor({ state: "detached" });
+    await backup.see("2 of 2 healthy", "header");
+    expect(await backup.textsOf("[role=alert]")).toEqual([expect.stringContaining("No file was saved")]);
   });
 
   test("a download that fails after a change of the page says so", async () => {

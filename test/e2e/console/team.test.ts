@@ -199,6 +199,21 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     expect(tab.refusals).toEqual([]);
   });
 
+  test("an administrator is warned before she locks herself out", async () => {
+    await using tab = await open("root", "#users");
+    for (const [button, warning] of [
+      ["Revoke admin from root", "You lose the role admin"],
+      ["Delete user root", "Your login ends"],
+      ["Password of root", "Your login ends"],
+    ]) {
+      await tab.click(button);
+      await tab.see(warning, "dialog .warn");
+      await tab.click("Cancel");
+    }
+    await tab.click("Delete user alice");
+    expect(await tab.textsOf("dialog .warn")).toEqual([]);
+  });
+
   test("a user who may read all keys is offered to revoke only the leases whose keys she may write", async () => {
     await addUser("lee", ["read", { prefix: "" }], ["write", { prefix: "lee/" }]);
     const lease = await root.leases.grant({ ttlMs: 600_000 });

@@ -2,7 +2,15 @@
 import { expect, test } from "bun:test";
 import { chromiumPath } from "./browser.ts";
 
-const files = ["console", "editor", "gestures", "kubernetes-values", "lost-answers", "statements"];
+const files = [
+  "consequences",
+  "console",
+  "editor",
+  "gestures",
+  "kubernetes-values",
+  "lost-answers",
+  "statements",
+];
 
 test.skipIf(chromiumPath === null).each(files)(
   "%s",

@@ -26,6 +26,11 @@ test("the text of a key is visible and leads back to the same bytes", () => {
       }
 });
 
+test("invalid bytes leave the characters around them as they are", () => {
+  for (const invalid of ["\\xff\\xfe", "\\xc3", "\\xc0\\x80", "\\xed\\xa0\\x80", "\\xf4\\x90\\x80\\x80"])
+    expect(escaped(unescaped(`é€/${invalid}😀`))).toBe(`é€/${invalid}😀`);
+});
+
 test("the JSON view changes only white space", () => {
   expect(indentedJson('{"a":12345678901234567891, "a":[{}," \\",:"]}')).toBe(
     '{\n  "a": 12345678901234567891,\n  "a": [\n    {},\n    " \\",:"\n  ]\n}',

@@ -176,7 +176,7 @@ export const schemas = {
   }),
   Auth: open(
     { usersOn: truth, writesAllowed: truth },
-    { user: text, isAdmin: truth, permissions: listOf(named("Permission")) },
+    { user: text, isAdmin: truth, isSecure: truth, permissions: listOf(named("Permission")) },
   ),
   Login: closed({ user: text, password: text }),
   Token: open({ token: text, lifeMs: whole }),
