@@ -7,6 +7,16 @@ import { isTerminal } from "./terminal-modes.ts";
  */
 export function isTypedByHand(): boolean {
   if (!isTerminal(0) || !isTerminal(2)) return false;
+  const ids = processIds();
+  return ids?.group === process.pid && ids.session !== process.pid;
+}
+
+/** Whether a script or another program runs this command as a part of its process group. False where /proc is missing. */
+export function isRunByScript(): boolean {
+  return (processIds()?.group ?? process.pid) !== process.pid;
+}
+
+function processIds(): { readonly group: number; readonly session: number } | undefined {
   try {
     // proc_pid_stat(5): the name in parentheses is followed by the state, the parent, the group and the session.
     const stat = nodeFs().readFileSync("/proc/self/stat", "latin1");
@@ -14,8 +24,8 @@ export function isTypedByHand(): boolean {
       .slice(stat.lastIndexOf(")") + 2)
       .split(" ")
       .map(Number);
-    return group === process.pid && session !== process.pid;
+    return { group: group!, session: session! };
   } catch {
-    return false;
+    return undefined;
   }
 }

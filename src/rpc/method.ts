@@ -56,6 +56,7 @@ export const method = {
   figures: 66,
   clusterStatus: 67,
   requestBackup: 68,
+  passwordUses: 69,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

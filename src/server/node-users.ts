@@ -12,6 +12,7 @@ import type { AuditLog } from "../service/access/audit-log.ts";
 import { nextSecuringChange } from "../service/access/key-holder.ts";
 import { Logins } from "../service/access/logins.ts";
 import { PasswordChecks } from "../service/access/password-checks.ts";
+import { PasswordUses } from "../service/access/password-uses.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
 import { decodeCommand, usersCommand } from "../wire/command.ts";
@@ -42,6 +43,7 @@ const flushEveryMs = 1000;
  */
 export class NodeUsers {
   readonly logins: Logins;
+  readonly passwordUses: PasswordUses;
   readonly audit: AuditLog | undefined;
   readonly #replica: Replica;
   readonly #service: RequestProcessor;
@@ -58,11 +60,13 @@ export class NodeUsers {
     this.#replica = replica;
     this.#service = service;
     this.#checks = new PasswordChecks(env.clock, env.passwords ?? argon2);
+    this.passwordUses = new PasswordUses(env.clock, machine.users);
     this.logins = new Logins({
       users: machine.users,
       service,
       time,
       checks: this.#checks,
+      uses: this.passwordUses,
       audit,
       warn: (line) => replica.log("warn", line),
       checksPeers: () => this.#checksPeers,

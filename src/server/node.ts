@@ -14,6 +14,7 @@ import { ownProfile } from "../replica/members/profile.ts";
 import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
+import { askForOlderPassword } from "../service/access/older-password.ts";
 import { ActivityCounter } from "../service/activity/activity-counter.ts";
 import { ClusterActivity } from "../service/activity/cluster-activity.ts";
 import { UsagePages } from "../service/activity/usage-pages.ts";
@@ -224,6 +225,8 @@ export class Node implements RequestHandler {
       users: replica.machine.users,
       authorizer: requests.authorizer,
       logins: this.users.logins,
+      passwordUses: this.users.passwordUses,
+      askForOlderPassword: (user) => askForOlderPassword(replica, this.users.passwordUses, user),
       audit,
       meter: this.requestMeter,
       etcdTraffic: this.#etcdTraffic,

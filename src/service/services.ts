@@ -1,3 +1,4 @@
+import type { AskedMember } from "../api/calls/users.ts";
 import { ServiceError } from "../api/service-error.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Scope } from "../env/tasks/scope.ts";
@@ -14,6 +15,7 @@ import { clusterLogin, type Login } from "../wire/users/login.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { Logins } from "./access/logins.ts";
+import type { PasswordUses } from "./access/password-uses.ts";
 import type { ActivityCounter } from "./activity/activity-counter.ts";
 import type { ClusterActivity } from "./activity/cluster-activity.ts";
 import type { UsagePages } from "./activity/usage-pages.ts";
@@ -50,6 +52,8 @@ export interface MemberServices {
   readonly users: ReadonlyUserTable;
   readonly authorizer: Authorizer;
   readonly logins: Logins;
+  readonly passwordUses: PasswordUses;
+  readonly askForOlderPassword: (user: string) => Promise<AskedMember[]>;
   readonly audit: AuditLog | undefined;
   readonly meter: RequestMeter;
   /** The messages of the etcd port, without their framing. */

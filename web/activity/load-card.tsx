@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { LoadRates } from "../../src/wire/reports/activity-report.ts";
+import { conflictShareOf, type LoadRates } from "../../src/wire/reports/activity-report.ts";
 import { Button } from "../parts/controls.tsx";
 import { Card, Table } from "../parts/layout.tsx";
 import { rounded, size } from "../quantities.ts";
@@ -27,6 +27,7 @@ export function LoadCard<Row extends LoadRates>({ by, rows, total, idOf, nameOf 
   const shareOf = (row: Row) =>
     Math.max(
       ...weights.map((weightOf) => weightOf(row) / (weightOf(total) || 1)),
+      conflictShareOf(row, total),
       // As in `kvraft top`, the client that takes most of the time comes first.
       by === "Client" ? (2 * row.serverMsPerSecond) / (total.serverMsPerSecond || 1) : 0,
     );
@@ -46,6 +47,9 @@ export function LoadCard<Row extends LoadRates>({ by, rows, total, idOf, nameOf 
           "Last 3 minutes": ({ history }) => <Sparkline history={history} top={top} />,
           "Reads/s": (row) => rounded(row.readsPerSecond),
           "Writes/s": (row) => rounded(row.writesPerSecond),
+          ...(total.conflictsPerSecond > 0 && {
+            "Conflicts/s": (row: Row) => rounded(row.conflictsPerSecond),
+          }),
           "Events/s": (row) => rounded(row.eventsPerSecond),
           ...(rows.some((row) => row.grantsPerSecond > 0) && {
             "New leases/s": (row: Row) => rounded(row.grantsPerSecond),

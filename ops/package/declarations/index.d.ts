@@ -638,6 +638,11 @@ interface LoadRates {
     readonly serverMsPerSecond: number;
     /** Requests for a new lease, which are also writes. Only clients and the total have them. */
     readonly grantsPerSecond: number;
+    /**
+     * Transactions with a false condition and no write in their `else`, such as a lost compare-and-set. They are also reads or
+     * writes. One conflict counts for each key that its conditions name.
+     */
+    readonly conflictsPerSecond: number;
     /** Reads, writes and events per second over the last 3 minutes, in steps of 5 seconds, oldest first. */
     readonly history: readonly number[];
 }

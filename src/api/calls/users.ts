@@ -4,7 +4,7 @@ import { method } from "../../rpc/method.ts";
 import { passwordsLevel } from "../../wire/feature-level.ts";
 import { type Access, decodeHash, nameBytesMax } from "../../wire/users/user-change.ts";
 import { declareCall } from "../call.ts";
-import { codec } from "../codec.ts";
+import { type Codec, codec } from "../codec.ts";
 
 export type Credential =
   | { readonly type: "password"; readonly user: string; readonly password: string }
@@ -64,6 +64,33 @@ export interface OwnPassword {
   readonly next: string;
 }
 
+/** One host's use of a password, or of the tokens that the password has given. */
+export interface PasswordUse {
+  readonly host: string;
+  /** In ms since 1970. */
+  readonly lastUsedMs: number;
+  /** Its open connections, and for HTTP and etcd's API its open watches and other streams. */
+  readonly connections: number;
+}
+
+export interface PasswordUsesOfMember {
+  /** When the member has started, in ms since 1970. It knows no earlier use. */
+  readonly sinceMs: number;
+  readonly uses: readonly PasswordUse[];
+}
+
+/** A member, with its answer or with why it was not asked. */
+export type AskedMember = { readonly name: string; readonly address: string } & (
+  | PasswordUsesOfMember
+  | { readonly error: string }
+);
+
+export type PasswordUsesRequest =
+  /** Asks all members for the older password of a user. */
+  | { readonly type: "cluster"; readonly user: string }
+  /** Asks only the receiver. It names the password, because the receiver may not know of the rotation yet. */
+  | { readonly type: "member"; readonly principal: number; readonly generation: number };
+
 /** The maximum length of a password, in bytes. It bounds the memory of queued logins. */
 export const passwordBytesMax = 1024;
 /** The maximum length of a login token, in bytes. Current tokens are 64 bytes long. */
@@ -72,6 +99,28 @@ export const tokenBytesMax = 1024;
 const { text } = codec;
 const [name, password, token] = [text(nameBytesMax), text(passwordBytesMax), text(tokenBytesMax)];
 export const grantCodec = codec.struct<Grant>({ name, token, lifeMs: codec.varint });
+const { struct, list, varint } = codec;
+const askedMembers = list(
+  struct<{ name: string; address: string; error: string } & PasswordUsesOfMember>({
+    name: text(),
+    address: text(),
+    error: text(),
+    sinceMs: varint,
+    uses: list(struct<PasswordUse>({ host: text(), lastUsedMs: varint, connections: varint })),
+  }),
+);
+const askedMembersCodec: Codec<AskedMember[]> = {
+  write: (writer, members) =>
+    askedMembers.write(
+      writer,
+      members.map((member) => ({ error: "", sinceMs: 0, uses: [], ...member })),
+    ),
+  read: (reader) =>
+    askedMembers.read(reader).map(({ error, sinceMs, uses, ...named }) => ({
+      ...named,
+      ...(error === "" ? { sinceMs, uses } : { error }),
+    })),
+};
 const rules = { route: "local" } as const;
 
 export const userCalls = {
@@ -116,6 +165,20 @@ export const userCalls = {
     isCheckedLater: true,
     since: "0.17.0",
     isChange: () => true,
+  }),
+  /** Asks which hosts have used the older password of a rotation. It needs no leader. */
+  passwordUses: declareCall({
+    ...rules,
+    id: method.passwordUses,
+    request: codec.union<PasswordUsesRequest>("a request for the uses of a password is of an unknown kind", {
+      cluster: { user: name },
+      member: { principal: varint, generation: varint },
+    }),
+    response: askedMembersCodec,
+    permission: "list-users",
+    servers: ["member"],
+    needsUsers: true,
+    since: "0.17.0",
   }),
   /** The answer is a `UsersView` as JSON. */
   users: declareCall({

@@ -1,7 +1,7 @@
 import type { Activity, LoadRates, NodeStatus } from "../../client/kv-client.ts";
 import { roundedSize, startOfBytes } from "../../lib/text.ts";
 import { printableQuote } from "../../rpc/printable.ts";
-import { senderText } from "../../wire/reports/activity-report.ts";
+import { conflictShareOf, senderText } from "../../wire/reports/activity-report.ts";
 import type { Encoding } from "../context.ts";
 import { figureLines, nameCell } from "./figure-table.ts";
 
@@ -31,21 +31,35 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
     key: keys.map((row) => ({ ...row, name: keyCell(row, encoding) })),
     client: clients.map((row) => ({ ...row, name: senderText(row) })),
   };
+  const hasConflicts = total.conflictsPerSecond > 0;
   const tables = (by === undefined ? topTables : [by]).flatMap((table) => {
-    // A row's share of the operations or of the bytes, whichever is larger. For a client, twice its share of the server time
-    // counts too, so that one with a few huge lists ranks above one that has nearly all operations.
+    // A row's share of the operations, bytes or conflicts, whichever is largest. For a client, twice its share of the server
+    // time counts too, so that one with a few huge lists ranks above one that has nearly all operations.
     const shareOf = (row: LoadRates): number =>
       Math.max(
         operationsOf(row) / (operationsOf(total) || 1),
         row.bytesPerSecond / (total.bytesPerSecond || 1),
+        hasConflicts ? conflictShareOf(row, total) : 0,
         table === "client" ? (2 * row.serverMsPerSecond) / (total.serverMsPerSecond || 1) : 0,
       );
     const rows = named[table]
       .filter((row) => shareOf(row) > 0)
       .sort((a, b) => shareOf(b) - shareOf(a))
       .slice(0, rowsMax);
-    const titles = ["READS/S", "WRITES/S", "EVENTS/S", " BYTES/S", "LATENCY", table.toUpperCase()];
-    return ["", ...figureLines([titles, ...rows.map((row) => [...cellsOf(row), row.name])])];
+    const titles = [
+      "READS/S",
+      "WRITES/S",
+      "EVENTS/S",
+      " BYTES/S",
+      "LATENCY",
+      ...(hasConflicts ? ["CONFLICTS/S"] : []),
+    ];
+    const cells = rows.map((row) => [
+      ...cellsOf(row),
+      ...(hasConflicts ? [short(row.conflictsPerSecond)] : []),
+      row.name,
+    ]);
+    return ["", ...figureLines([[...titles, table.toUpperCase()], ...cells])];
   });
   const slow = slowRequests.slice(0, by === undefined ? Math.ceil(rowsMax / 2) : 0).flatMap((request) => {
     const { timeMs, kind, prefix, member, durationMs, stages } = request;
@@ -58,6 +72,7 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
   return [
     `${members.length - missing.length} of ${members.length} members: ` +
       `${reads} reads/s, ${writes} writes/s, ${events} events/s, ${bytes}/s`,
+    ...(hasConflicts ? [conflictLine(activity, encoding)] : []),
     ...leaseLines(activity),
     ...watchLines(activity),
     ...missing.map(({ name, address, error }) => `${name || address} is not counted: ${error}`),
@@ -67,6 +82,14 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
     ...tables,
     ...(slow.length === 0 ? [] : ["", "SLOW REQUESTS", ...slow]),
   ].map(printableQuote);
+}
+
+function conflictLine({ total, keys }: Activity, encoding: Encoding): string {
+  const [most] = keys.toSorted((a, b) => b.conflictsPerSecond - a.conflictsPerSecond);
+  const where = most?.conflictsPerSecond
+    ? `, of which ${short(most.conflictsPerSecond)} at ${keyCell(most, encoding)}`
+    : "";
+  return `${short(total.conflictsPerSecond)} conflicts/s${where}`;
 }
 
 function leaseLines({ leases = 0, total, clients }: Activity): string[] {

@@ -23,8 +23,9 @@ export const topCommand = defineCommand({
   ],
   details: [
     "Shows the averages of the last 10 to 15 seconds, over all members and protocols. Rows are sorted by their share of",
-    "the operations or of the bytes, whichever is larger. EVENTS are those sent to watches, and LATENCY is the mean time",
-    "in the server. A terminal gets a new view every 2 seconds, until Ctrl-C. A pipe and -o json get one view.",
+    "the operations, bytes or conflicts, whichever is largest. EVENTS are those sent to watches, and LATENCY is the mean",
+    "time in the server. CONFLICTS are transactions with a false condition and no write in their else; each counts for",
+    "all keys in its conditions. A terminal gets a new view every 2 seconds, until Ctrl-C. A pipe and -o json get one view.",
     "",
     "Clients also rank by their share of the server's time. Granting, renewing and revoking a lease are writes, as are",
     "taking and releasing a lock. One line tells the number of leases and who asks for the most, and another",

@@ -1,11 +1,15 @@
 import { formatClientUrl } from "../../client/client-url.ts";
 import { defineCommand, usageError } from "../args.ts";
 import { exitStatusOfChange } from "../auth/admin-command.ts";
+import type { Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { isRunByScript } from "../interactive.ts";
+import { isDeclined } from "../kv/delete.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { loadBalancerFlag, loadBalancerOf } from "./load-balancer.ts";
 import { userArgument } from "./new-password.ts";
+import { isUnused, olderPasswordText } from "./older-password-lines.ts";
 import { clusterUrlOf, drawPassword, printUrl } from "./user-url.ts";
 
 export const userRotateCommand = defineCommand({
@@ -17,11 +21,14 @@ export const userRotateCommand = defineCommand({
   flags: [
     { name: "finish", summary: "end the older password, and its logins and tokens" },
     { name: "replace", summary: "during a rotation: end the newer password, and draw another" },
+    { name: "yes", summary: "with --finish: do not ask" },
     loadBalancerFlag,
   ],
   details: [
     "Draws a second password, and prints a URL with it. Both passwords work until --finish, so running clients keep",
     "their watches, leases and locks. Give the URL to all of the user's applications before you finish.",
+    "kvraft user show lists who has used the older password. At a terminal, --finish prints that list and asks, unless",
+    "all members were asked and saw no use. It never asks in a script.",
     "",
     exitStatusOfChange,
   ].join("\n"),
@@ -31,11 +38,15 @@ export const userRotateCommand = defineCommand({
     const user = userArgument(call, userRotateCommand);
     if (flags.has("finish") && flags.has("replace"))
       throw usageError("give only one of --finish and --replace", userRotateCommand);
+    if (flags.has("yes") && !flags.has("finish"))
+      throw usageError("--yes goes only with --finish", userRotateCommand);
     const loadBalancer = loadBalancerOf(call, userRotateCommand);
     if (loadBalancer !== undefined && flags.has("finish"))
       throw usageError("--finish prints no URL, so it does not go with --load-balancer", userRotateCommand);
     return withClient(context, settings, async (client) => {
       if (flags.has("finish")) {
+        if (!flags.has("yes") && (await keepsOlderPassword(context, client, user)))
+          return exitStatus.negative;
         await client.users.finishRotation(user);
         printDone(context, settings, "OK", { ok: true });
         return exitStatus.done;
@@ -51,3 +62,14 @@ export const userRotateCommand = defineCommand({
     });
   },
 });
+
+/** At a terminal, names the clients that the finish would lock out. Resolves with true if the operator then declines. */
+async function keepsOlderPassword(context: Context, client: Client, user: string): Promise<boolean> {
+  if (!context.stdin.isTerminal || !context.stderr.isTerminal) return false;
+  const older = await client.users.olderPassword(user);
+  if (older === undefined || isUnused(older)) return false;
+  context.stderr.write(olderPasswordText(older, Date.now()));
+  // A script inherits the terminal, and must not wait for an answer.
+  if (context.prompt === undefined && isRunByScript()) return false;
+  return isDeclined(context, "End the older password, and lock out the clients that still use it? [y/N] ");
+}

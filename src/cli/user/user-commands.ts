@@ -6,6 +6,7 @@ import type { Call, Client, Command } from "../context.ts";
 import { jsonLine } from "../output/output.ts";
 import { permissionLines } from "../role/permission-words.ts";
 import { userAddCommand } from "./add.ts";
+import { olderPasswordText } from "./older-password-lines.ts";
 import { userPasswordCommand } from "./password.ts";
 import { userRotateCommand } from "./rotate.ts";
 
@@ -45,7 +46,11 @@ const show = showingCommand(
     foreignNames: ["user get"],
     summary: "Print the roles of a user, and their permissions",
     usage: "<user>",
-    details: "Every user may ask for their own name. The exit status is 1 when the user does not exist.",
+    details: [
+      "During a rotation, an administrator also sees which hosts have used the older password or its tokens at each member",
+      "since its start, and which members and sites were not asked.",
+      "Every user may ask for their own name. The exit status is 1 when the user does not exist.",
+    ].join("\n"),
     examples: ["kvraft user show alice"],
   },
   ({ positionals, settings }) => {
@@ -53,7 +58,8 @@ const show = showingCommand(
     return async (client) => {
       const user = await client.users.show(name);
       if (user === undefined) return undefined;
-      if (settings.format === "json") return jsonLine(user);
+      const olderPassword = user.isRotating && (await client.users.olderPassword(name));
+      if (settings.format === "json") return jsonLine({ ...user, olderPassword });
       const passwords = user.isRotating
         ? "with two passwords"
         : `${user.hasPassword ? "with" : "without"} a password`;
@@ -63,6 +69,7 @@ const show = showingCommand(
         if (role !== undefined)
           lines.push(`role ${roleName}\n`, ...permissionLines(role, settings).map((line) => `  ${line}`));
       }
+      if (olderPassword) lines.push(olderPasswordText(olderPassword, Date.now()));
       return withoutControls(lines.join(""));
     };
   },

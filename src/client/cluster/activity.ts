@@ -121,6 +121,7 @@ function ratesOf({
   timed,
   sumMs = 0,
   grants,
+  conflicts,
   history,
 }: Partial<LoadRow>): LoadRates {
   const rounded = (value = 0): number => Math.round(100 * value) / 100;
@@ -132,6 +133,7 @@ function ratesOf({
     latencyMs: timed ? rounded(sumMs / timed) : undefined,
     serverMsPerSecond: rounded(sumMs),
     grantsPerSecond: rounded(grants),
+    conflictsPerSecond: rounded(conflicts),
     history: Array.from({ length: loadSteps }, (_, at) => rounded(history?.[at])),
   };
 }

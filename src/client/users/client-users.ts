@@ -4,6 +4,7 @@ import type { ClientCore } from "../client-core.ts";
 import { passwordAttemptMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { checkName, checkPassword } from "./given-users.ts";
+import { askOlderPassword, type OlderPassword } from "./older-password.ts";
 import { checkComplete, hashOf, pickFromUsers, readUsers, sendUserChange } from "./user-calls.ts";
 import type { User } from "./user-list.ts";
 
@@ -117,6 +118,17 @@ export class Users {
       ({ users }) => users.find(({ name }) => name === user),
       options,
     );
+  }
+
+  /**
+   * Returns who has used a user's older password. Undefined without a rotation, or if the caller is no administrator.
+   *
+   * @internal
+   */
+  async olderPassword(user: string): Promise<OlderPassword | undefined> {
+    const { isComplete, users } = await readUsers(this.#core, "show the user", {});
+    const isRotating = isComplete && users.some(({ name, isRotating }) => name === user && isRotating);
+    return isRotating ? askOlderPassword(this.#core, user) : undefined;
   }
 
   async #withHash(

@@ -99,6 +99,7 @@ export class RunningCall implements GrpcCall {
   #receiver: StreamReceiver<MessageName> | undefined;
   #isBusy = false;
   #hasAllRequests = false;
+  #holdsPassword = false;
   #cleanups: Set<() => void | Promise<void>> | undefined;
   #wakeAtRoom: (() => void) | undefined;
 
@@ -263,6 +264,7 @@ export class RunningCall implements GrpcCall {
       this.login = login instanceof Promise ? await login : login;
       // A write that was cancelled during the login must not follow the next writes of its client.
       if (this.isGone) return;
+      this.#notePasswordUse();
       if (this.isStranger) this.#admit();
       if ("answer" in method) {
         const response = await method.answer(this, request);
@@ -272,6 +274,14 @@ export class RunningCall implements GrpcCall {
     } catch (error) {
       this.fail(error);
     }
+  }
+
+  #notePasswordUse(): void {
+    const uses = this.login && !this.#holdsPassword && this.host.services.member?.passwordUses;
+    if (!uses) return;
+    this.#holdsPassword = isLongLived(this.method);
+    if (this.#holdsPassword) this.atEnd(uses.hold(this.login, this.client.remote));
+    else uses.note(this.login, this.client.remote);
   }
 
   async #drain(): Promise<void> {
@@ -287,6 +297,7 @@ export class RunningCall implements GrpcCall {
             ? await login.catch((error: unknown) => asExpired(error, this.#receiver !== undefined))
             : login;
         if (this.isGone) return;
+        this.#notePasswordUse();
         if (this.isStranger) this.#admit();
         this.#receiver ??= method.open(this);
         if (!this.#requests?.length) break;

@@ -94,6 +94,9 @@ export class HttpApi {
     const problem = exchange.use(connectionUses[counts]);
     if (problem !== undefined) throw busy(problem);
     const release = host.work.reserve(counts, body.length);
+    // A watch or a wait for a lock uses its login until it ends.
+    if (route.counts !== undefined && services?.member !== undefined)
+      exchange.defer(services.member.passwordUses.hold(login, exchange.socket.remote));
     const metered = meteredOf({ host, given, body, exchange }, route, login);
     if (route.isCoordination) services?.counter?.called(metered, metered.isWrite, lockKeysOf(given));
     const ageMs = given.stale ? host.watchAge() : undefined;

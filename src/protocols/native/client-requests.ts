@@ -13,6 +13,7 @@ import {
   type RequestHead,
   withLife,
 } from "../../rpc/request.ts";
+import { takenBranchesOf, wrappedIn } from "../../service/activity/conflicts.ts";
 import type { MeteredRequest } from "../../service/activity/metered-request.ts";
 import type { Caller, IndexRead, KeyRead, PageRead, ReadHead, RefusalFacts } from "../../service/caller.ts";
 import type { RequestProcessor } from "../../service/request-processor.ts";
@@ -107,7 +108,7 @@ export class ClientRequests {
         if (isTagged(bytes) && !request.isForwarded) throw new DecodeError("only a member tags commands");
         const command = commandOf(number, bytes);
         request.movedBytes = bytes.length;
-        this.#noteCommand(request, command, reader.source);
+        this.#noteCommand(request, command, bytes, reader.source);
         this.#options.service.propose(request, command, bytes, reader.source);
         return;
       }
@@ -116,7 +117,7 @@ export class ClientRequests {
     }
   }
 
-  #noteCommand(request: ClientRequest, command: LogCommand, chunk: Bytes): void {
+  #noteCommand(request: ClientRequest, command: LogCommand, bytes: Bytes, chunk: Bytes): void {
     request.isWrite = true;
     if (command.type === "put") request.key = command.key;
     // A view would keep the whole chunk in memory while the request waits.
@@ -125,6 +126,9 @@ export class ClientRequests {
       this.#replies.meter.activity.touchAll(request, command.transaction);
       request.key &&= ownedBytes(request.key, chunk);
       if (request.rangeEnd.length > 0) request.rangeEnd = ownedBytes(request.rangeEnd, chunk);
+      const wraps = wrappedIn(command.transaction) !== undefined;
+      if (wraps || command.transaction.comparisons.length > 0)
+        request.conditional = { bytes: ownedBytes(bytes, chunk), wraps };
     }
   }
 
@@ -170,6 +174,8 @@ class ClientRequest implements Caller, ReplyTo, MeteredRequest {
   isWrite = false;
   movedBytes = 0;
   otherBytes = 0;
+  /** A transaction that may have a conflict. It waits encoded, because its objects would take many times the memory. */
+  conditional: { readonly bytes: Bytes; readonly wraps: boolean } | undefined;
   protected readonly options: number;
   protected readonly replies: Replies;
 
@@ -215,6 +221,7 @@ class ClientRequest implements Caller, ReplyTo, MeteredRequest {
   }
 
   done({ status, revision, payload }: Result): void {
+    if (this.conditional !== undefined && status === "OK") this.countConflict(this.conditional, payload);
     if (!isDecided(status)) this.replies.refuse(this, status, textOf(status));
     else if (payload.length === 0) this.replies.answerAt(this, status, revision);
     else this.replies.answerAt(this, status, revision, (body) => body.raw(payload));
@@ -227,6 +234,14 @@ class ClientRequest implements Caller, ReplyTo, MeteredRequest {
 
   unknown(text: string): void {
     this.replies.unknown(this, text);
+  }
+
+  protected countConflict({ bytes, wraps }: NonNullable<ClientRequest["conditional"]>, payload: Bytes): void {
+    const branches = takenBranchesOf(payload, wraps);
+    if (branches === undefined) return;
+    const command = decodeCommand(bytes);
+    if (command.type === "transaction")
+      this.replies.meter.activity.decided(this, command.transaction, branches);
   }
 }
 

@@ -55,6 +55,8 @@ export interface ConnectionInfo {
   isDirty: boolean;
   /** The user who has last logged in on this connection. */
   login?: Login | undefined;
+  /** Tells `PasswordUses` that this connection no longer holds `login`. */
+  endPasswordUse?: (() => void) | undefined;
   /** Whether all reads are stale reads. Only a connection of the HTTP port has this. */
   readsStale?: boolean;
 }

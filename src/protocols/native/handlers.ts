@@ -11,7 +11,7 @@ import { type AdminHandlers, waitingCallBytes } from "./dispatch.ts";
 
 /** Connects each administrative call (api/calls) to its service. */
 export function adminHandlersOf(services: MemberServices, statusJson: () => string): AdminHandlers {
-  const { status, members, snapshots, logins, standby } = services;
+  const { status, members, snapshots, logins, passwordUses, standby } = services;
   /** Proposes the changes together, so that members usually apply them without a request in between. */
   const changeAsServer = async (
     { source, timeoutMs, isGone }: AsyncCaller,
@@ -66,20 +66,7 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
     openSnapshot: (isFresh, caller) => snapshots.open(caller, isFresh, caller.remainingMs),
     readSnapshot: ({ token, number, scale }, caller) => snapshots.read(caller, token, number, scale),
 
-    login(credential, caller) {
-      const { remote, context, memory, key } = caller.source;
-      const reservation = memory.reserve(waitingCallBytes);
-      logins.login(
-        credential,
-        { remote, certificateName: context!.certificateName, holdsKey: key !== undefined },
-        (verdict) => {
-          reservation.release();
-          if ("status" in verdict) return caller.failed(verdict);
-          context!.login = verdict.login;
-          caller.answered(verdict);
-        },
-      );
-    },
+    login: loginHandlerOf(services),
     hashPassword: (password, caller) =>
       logins.hash(caller, password, (hash) =>
         typeof hash === "string" ? caller.answered(hash) : caller.failed(hash),
@@ -90,6 +77,13 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       ),
     revokeTokens: (_, caller) =>
       caller.answerLater(logins.tokenRevocation(caller).then((changes) => changeAsServer(caller, changes))),
+    passwordUses(request, caller) {
+      if (request.type === "cluster") caller.answerLater(services.askForOlderPassword(request.user));
+      else
+        caller.answered([
+          { name: "", address: "", ...passwordUses.report(request.principal, request.generation) },
+        ]);
+    },
     users: (_, caller) =>
       logins.view(caller, (caller.options & isStale) !== 0, (view) =>
         "status" in view ? caller.failed(view) : caller.answered(JSON.stringify(view)),
@@ -97,5 +91,24 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
 
     standby: (request, caller) => caller.answerLater(standby.ask(request)),
     feed: (request, caller) => caller.answerLater(standby.feed(request, caller.source, caller.level)),
+  };
+}
+
+function loginHandlerOf({ logins, passwordUses }: MemberServices): AdminHandlers["login"] {
+  return (credential, caller) => {
+    const { remote, context, memory, key } = caller.source;
+    const reservation = memory.reserve(waitingCallBytes);
+    logins.login(
+      credential,
+      { remote, certificateName: context!.certificateName, holdsKey: key !== undefined },
+      (verdict) => {
+        reservation.release();
+        if ("status" in verdict) return caller.failed(verdict);
+        context!.login = verdict.login;
+        context!.endPasswordUse?.();
+        context!.endPasswordUse = caller.isGone ? undefined : passwordUses.hold(verdict.login, remote);
+        caller.answered(verdict);
+      },
+    );
   };
 }

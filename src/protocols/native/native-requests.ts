@@ -73,6 +73,7 @@ export class NativeRequests {
 
   /** Drops what a closed connection has asked for. `isInOrder` is true when the other side has closed it normally. */
   left(connection: Connection<ConnectionInfo>, isInOrder: boolean): void {
+    connection.context?.endPasswordUse?.();
     this.#options.services.snapshots.left(connection, isInOrder);
     if (isInOrder) this.#options.services.standby.left(connection);
     this.#options.service.left(connection);

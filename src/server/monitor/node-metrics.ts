@@ -61,6 +61,14 @@ function writeRequests(out: Exposition, { requestMeter: requests, requests: serv
     statuses.map((status, at) => [{ status }, isDecided(status) ? undefined : requests.refusals[at]]),
   );
   out.counter(
+    "transaction_conflicts_total",
+    "Transactions with a false condition and no write in their else branch.",
+    [...requests.byProtocol.keys()].map((protocol) => [
+      { protocol },
+      requests.activity.conflicts.get(protocol) ?? 0,
+    ]),
+  );
+  out.counter(
     "reads_failed_total",
     "Reads that met a full queue, no leader or an error of the store.",
     requests.failedReads,

@@ -16,6 +16,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { expiredText } from "./authorizer.ts";
 import { interimLogin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
 import type { PasswordAttempt, PasswordChecks } from "./password-checks.ts";
+import type { PasswordUses } from "./password-uses.ts";
 import { claimsOf, lastResetOf, markedExpiry, signToken } from "./tokens.ts";
 import { usersViewOf } from "./users-view.ts";
 
@@ -24,6 +25,7 @@ export interface LoginsOptions {
   readonly service: Pick<RequestProcessor, "authorizer" | "afterBarrier">;
   readonly time: Pick<ClusterTime, "wallMs">;
   readonly checks: PasswordChecks;
+  readonly uses: PasswordUses;
   readonly audit: AuditLog | undefined;
   readonly warn: (line: string) => void;
   /** Whether servers must prove that they are members, by a cluster key or by certificates. */
@@ -87,8 +89,12 @@ export class Logins {
    * - A failed login is reported as retryable.
    * - An old password may be accepted. That login ends when this node applies the password change.
    */
-  login(credential: Credential, origin: LoginOrigin, done: (verdict: Verdict) => void): void {
-    const { service, users, audit } = this.#options;
+  login(credential: Credential, origin: LoginOrigin, answer: (verdict: Verdict) => void): void {
+    const { service, users, uses, audit } = this.#options;
+    const done = (verdict: Verdict): void => {
+      if ("login" in verdict) uses.note(verdict.login, origin.remote);
+      answer(verdict);
+    };
     if (origin.holdsKey && credential.type === "certificate") return this.#byKey(done);
     const withoutHashing = credential.type === "token" ? this.#byToken(credential.token) : undefined;
     if (withoutHashing !== undefined && "login" in withoutHashing) return done(withoutHashing);
@@ -226,7 +232,12 @@ export class Logins {
     const { users, service } = this.#options;
     const admit = (): void => {
       const holder = keyHolderUserOf(users);
-      done({ name: keyHolderName, token: "", lifeMs: 0, login: holder ? loginOf(holder) : interimLogin });
+      done({
+        name: keyHolderName,
+        token: "",
+        lifeMs: 0,
+        login: { ...(holder ? loginOf(holder) : interimLogin), isWithoutPassword: true },
+      });
     };
     // The leader may have the holder's user already, and would then refuse the interim login.
     if (keyHolderUserOf(users) === undefined) service.afterBarrier(admit);
@@ -273,7 +284,8 @@ export class Logins {
 
 /** Logs a user in by client certificate. Issues no token, because a token would outlive a revoked certificate. */
 function byCertificate(name: string | undefined, user: StoredUser | undefined): Verdict {
-  if (user !== undefined) return { name: user.name, token: "", lifeMs: 0, login: loginOf(user) };
+  if (user !== undefined)
+    return { name: user.name, token: "", lifeMs: 0, login: { ...loginOf(user), isWithoutPassword: true } };
   if (name === undefined)
     return refusal("The connection has no verified client certificate; log in with a password");
   return refusal(

@@ -1,5 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
-import { type Bytes, emptyBytes, toHex, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, equalBytes, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { defaultKeySeparators, keySeparatorOf } from "../../lib/key-separators.ts";
 import type { KeyRange } from "../../wire/key-range.ts";
 import {
@@ -11,6 +11,7 @@ import {
 } from "../../wire/reports/activity-report.ts";
 import { slashByte } from "../../wire/reports/usage-page.ts";
 import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import { type Branches, conflictOf } from "./conflicts.ts";
 import { HeavyHitters, hashStart, mixHigh, mixLow, operationsIn, Tally } from "./heavy-hitters.ts";
 import { LoadHistory, type LoadStep, notableRows } from "./load-history.ts";
 import {
@@ -44,12 +45,16 @@ interface SentEvent {
 /** Counts the load that this member's own clients cause, by prefix, key and client. */
 export class ActivityCounter {
   readonly separators: Bytes;
+  /** The conflicts since the start, by protocol. */
+  readonly conflicts = new Map<string, number>();
   readonly #clock: Clock;
   readonly #users: UserNames;
   readonly #total = new Tally();
   readonly #prefixes = Array.from({ length: upperLevels + 1 }, () => new HeavyHitters());
   readonly #otherPrefixes = this.#prefixes.map(() => new HeavyHitters());
   readonly #keys = new HeavyHitters();
+  /** In `#keys`, a flood of other requests would displace the few keys with conflicts. */
+  readonly #conflictKeys = new HeavyHitters();
   readonly #clients = new HeavyHitters();
   readonly #names = new WeakMap<object, ClientName>();
   /** A reused buffer for the counts that are being added to the tables. */
@@ -116,10 +121,30 @@ export class ActivityCounter {
   /** Counts what a transaction sets out to do, whichever branch will run. */
   touchAll(request: MeteredRequest, { comparisons, ifTrue, ifFalse }: Transaction): void {
     this.#touchEach(request, ifTrue);
-    if (request.key === undefined) this.#touchEach(request, ifFalse);
+    // The `else` of `whileHeld` has only grants, which serve to fail the transaction.
+    if (request.key === undefined && ifFalse.some(({ type }) => type !== "grant"))
+      this.#touchEach(request, ifFalse);
     if (request.key !== undefined) return;
     const changesLease = ifTrue.some(({ type }) => type === "grant" || type === "revoke");
     for (const { keys } of comparisons) this.touch(request, keys, changesLease);
+  }
+
+  /** Counts the conflict of a transaction, if any. No result says which condition was false, so all their keys count. */
+  decided(sender: MeteredSender, transaction: Transaction, branches: Branches): void {
+    const conditions = conflictOf(transaction, branches);
+    if (conditions === undefined) return;
+    this.conflicts.set(sender.protocol, (this.conflicts.get(sender.protocol) ?? 0) + 1);
+    this.#counts.clear().conflicts = 1;
+    this.#add(sender, undefined, emptyBytes);
+    let last: Bytes | undefined;
+    for (const { keys } of conditions) {
+      if (!(keys instanceof Uint8Array))
+        this.#addKey(keys.start, sharedLengthOf(keys.start, rangeEndOf(keys)), this.#conflictKeys);
+      else if (last === undefined || !equalBytes(last, keys)) {
+        this.#addKey(keys, -1, this.#conflictKeys);
+        last = keys;
+      }
+    }
   }
 
   sentEvents(receiver: MeteredSender, events: readonly SentEvent[]): void {
@@ -161,7 +186,14 @@ export class ActivityCounter {
     const step = this.#step();
     this.#history.add(step);
     this.#stepBeganMs += step.ms;
-    for (const table of [this.#total, this.#keys, this.#clients, ...this.#prefixes, ...this.#otherPrefixes])
+    for (const table of [
+      this.#total,
+      this.#keys,
+      this.#conflictKeys,
+      this.#clients,
+      ...this.#prefixes,
+      ...this.#otherPrefixes,
+    ])
       table.clear();
   }
 
@@ -180,12 +212,15 @@ export class ActivityCounter {
       );
       return new Map(kept.map(({ name, counts }) => [toHex(name), { ...counts }]));
     };
+    const keys = copy(this.#keys);
+    for (const [name, counts] of copy(this.#conflictKeys))
+      keys.set(name, { ...(keys.get(name) ?? counts), conflicts: counts.conflicts });
     return {
       ms: this.#clock.monotonicMs() - this.#stepBeganMs,
-      total: new Map(operationsIn(total) + total.bytes > 0 ? [["", total]] : []),
+      total: new Map(operationsIn(total) + total.bytes + total.conflicts > 0 ? [["", total]] : []),
       prefixes: copy(...this.#prefixes),
       otherPrefixes: copy(...this.#otherPrefixes),
-      keys: copy(this.#keys),
+      keys,
       clients: copy(this.#clients),
     };
   }
@@ -230,7 +265,7 @@ export class ActivityCounter {
   }
 
   /** One pass over the key gives the hashes of all its prefixes. `shared` is the result of `sharedLengthOf`. */
-  #addKey(key: Bytes, shared: number): void {
+  #addKey(key: Bytes, shared: number, keyTable = this.#keys): void {
     const counts = this.#counts;
     const length = Math.min(countedNameBytesMax, shared < 0 ? key.length : shared);
     const separator = keySeparatorOf(key, this.separators, 0, length);
@@ -256,7 +291,7 @@ export class ActivityCounter {
     if (level === 0 || separator !== slashByte)
       this.#prefixes[upperLevels]!.add(key, 0, hashStart, hashStart, counts);
     if (level === 0) this.#otherPrefixes[upperLevels]!.add(key, 0, hashStart, hashStart, counts);
-    if (shared < 0) this.#keys.add(key, length, high, low, counts);
+    if (shared < 0) keyTable.add(key, length, high, low, counts);
   }
 }
 

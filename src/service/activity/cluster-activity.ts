@@ -99,6 +99,7 @@ function explains(longer: LoadRow, row: LoadRow): boolean {
     row.name !== "" &&
     longer.name.length > row.name.length &&
     longer.bytes >= explainedShare * row.bytes &&
+    longer.conflicts >= explainedShare * row.conflicts &&
     longer.name.startsWith(row.name) &&
     operationsIn(longer) >= explainedShare * operationsIn(row) &&
     pastLoadOf(longer) >= explainedShare * pastLoadOf(row)

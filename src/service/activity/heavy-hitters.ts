@@ -16,6 +16,7 @@ export class Tally implements LoadCounts {
   timed = 0;
   sumMs = 0;
   grants = 0;
+  conflicts = 0;
 
   add(other: LoadCounts): void {
     this.reads += other.reads;
@@ -25,10 +26,19 @@ export class Tally implements LoadCounts {
     this.timed += other.timed;
     this.sumMs += other.sumMs;
     this.grants += other.grants;
+    this.conflicts += other.conflicts;
   }
 
   clear(): this {
-    this.reads = this.writes = this.events = this.bytes = this.timed = this.sumMs = this.grants = 0;
+    this.reads =
+      this.writes =
+      this.events =
+      this.bytes =
+      this.timed =
+      this.sumMs =
+      this.grants =
+      this.conflicts =
+        0;
     return this;
   }
 }
@@ -76,7 +86,7 @@ export class HeavyHitters {
   /** Counts for the name in the first `length` bytes of `name`, whose hash is `high` and `low`. */
   add(name: Bytes, length: number, high: number, low: number, counts: Tally): void {
     const sums = this.#sums;
-    const operations = counts.reads + counts.writes + counts.events;
+    const operations = counts.reads + counts.writes + counts.events + counts.conflicts;
     sums[2 * cells]! += operations;
     sums[2 * cells + 1]! += counts.bytes;
     const cell = cellOf(high);
@@ -150,5 +160,6 @@ export class HeavyHitters {
 }
 
 const cellOf = (high: number): number => (high >>> 22) & (cells - 1);
-const mostOperations = (row: Row): number => row.lostOperations + operationsIn(row.counts);
+const mostOperations = (row: Row): number =>
+  row.lostOperations + operationsIn(row.counts) + row.counts.conflicts;
 const mostBytes = (row: Row): number => row.lostBytes + row.counts.bytes;

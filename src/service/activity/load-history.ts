@@ -23,7 +23,7 @@ export function eachLoadTable<Table>(make: (table: (typeof loadTables)[number]) 
   return Object.fromEntries(loadTables.map((table) => [table, make(table)])) as LoadTables<Table>;
 }
 
-/** Returns the busiest rows, and all others with a notable share of the operations, bytes, time or grants, busiest first. */
+/** Returns the busiest rows, and all others with a notable share of the operations or another measure, busiest first. */
 export function notableRows<Row>(
   rows: readonly Row[],
   countsOf: (row: Row) => LoadCounts,
@@ -31,7 +31,7 @@ export function notableRows<Row>(
 ): Row[] {
   const isNotable = (counts: LoadCounts): boolean =>
     operationsIn(counts) > notableShare * operationsIn(total) ||
-    (["bytes", "sumMs", "grants"] as const).some(
+    (["bytes", "sumMs", "grants", "conflicts"] as const).some(
       (measure) => counts[measure] > notableShare * total[measure],
     );
   return rows
@@ -63,7 +63,10 @@ export function trimmedLoad(tables: LoadTables<LoadRow[]>): LoadTables<LoadRow[]
 export function addLoad(rows: Map<string, LoadRow>, name: string, counts: LoadCounts, factor = 1): LoadRow {
   const row = rows.get(name) ?? { name, ...new Tally(), history: new Array<number>(loadSteps).fill(0) };
   rows.set(name, row);
-  for (const measure of loadMeasures) row[measure] += factor * counts[measure];
+  // A member of 0.16.0 reports no conflicts.
+  const { conflicts = 0 } = counts;
+  for (const measure of loadMeasures)
+    row[measure] += factor * (measure === "conflicts" ? conflicts : counts[measure]);
   return row;
 }
 

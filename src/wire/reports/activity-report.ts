@@ -6,8 +6,17 @@ export const loadStepMs = 5_000;
 export const loadSteps = 36;
 export const slowRequestsMax = 20;
 
-/** Reads, writes, watch events and bytes, the sum of the durations of `timed` requests, and requests for a new lease. */
-export const loadMeasures = ["reads", "writes", "events", "bytes", "timed", "sumMs", "grants"] as const;
+/** `sumMs` is the sum of the durations of `timed` requests, and `grants` are requests for a new lease. */
+export const loadMeasures = [
+  "reads",
+  "writes",
+  "events",
+  "bytes",
+  "timed",
+  "sumMs",
+  "grants",
+  "conflicts",
+] as const;
 export type LoadCounts = Record<(typeof loadMeasures)[number], number>;
 
 /** In a report, the counts are those of one second. */
@@ -38,8 +47,18 @@ export interface LoadRates {
   readonly serverMsPerSecond: number;
   /** Requests for a new lease, which are also writes. Only clients and the total have them. */
   readonly grantsPerSecond: number;
+  /**
+   * Transactions with a false condition and no write in their `else`, such as a lost compare-and-set. They are also reads or
+   * writes. One conflict counts for each key that its conditions name.
+   */
+  readonly conflictsPerSecond: number;
   /** Reads, writes and events per second over the last 3 minutes, in steps of 5 seconds, oldest first. */
   readonly history: readonly number[];
+}
+
+/** Returns a row's share of the conflicts, by which it ranks. A few conflicts are normal, and must not outrank a flood. */
+export function conflictShareOf(row: LoadRates, total: LoadRates): number {
+  return row.conflictsPerSecond / Math.max(10, total.conflictsPerSecond);
 }
 
 /** Who has sent requests. */

@@ -182,10 +182,10 @@ export function decodeTransaction(reader: ByteReader, size = new Size()): Transa
 
 /** Whether neither branch has a write, at any depth. */
 export function isReadOnly({ ifTrue, ifFalse }: Transaction): boolean {
-  return ifTrue.every(onlyReads) && ifFalse.every(onlyReads);
+  return ifTrue.every(isReadOperation) && ifFalse.every(isReadOperation);
 }
 
-function onlyReads(operation: TxnOperation): boolean {
+export function isReadOperation(operation: TxnOperation): boolean {
   const { type } = operation;
   return type === "transaction"
     ? isReadOnly(operation.transaction)

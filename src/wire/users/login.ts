@@ -6,6 +6,8 @@ export interface Login {
    * The user's password version at the time of the login. A password change increments it, which invalidates older logins.
    */
   readonly userGeneration: number;
+  /** Set for a login by certificate or by the cluster key. Its client logs in again after a rotation. */
+  readonly isWithoutPassword?: true;
   /** Only for a login by token: when the login ends, in ms on the cluster's wall clock. */
   readonly expiresMs?: number | undefined;
   /** With `expiresMs`: when the key was made that has signed the token. The login ends with that key. */

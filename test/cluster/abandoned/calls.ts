@@ -244,6 +244,7 @@ const classes = {
         users.rotatePassword("nobody", "a secret", options),
       ),
       finishRotation: refused("ErrUsers", (users, _, options) => users.finishRotation("nobody", options)),
+      olderPassword: (users) => users.olderPassword("nobody"),
       changeOwnPassword: refused("ErrPermission", (users, _, options) =>
         users.changeOwnPassword("a", "b", options),
       ),

@@ -26,6 +26,18 @@ test("GO-2026-4828: a real certificate logs in only the user with exactly its na
     expect(await codeOf(client.get("a"))).toBe("ErrUnauthenticated");
 }, 60_000);
 
+test("a login by certificate is no use of the older password", async () => {
+  const ca = await TestCa.make(`${stage.directory}/rotation-ca`);
+  const { cert, key } = await ca.server();
+  const { port } = stage.start({ tls: { cert, key, clientCa: ca.ca } });
+  const root = stage.client(port, await ca.client("root"));
+  await root.users.add("root", "the older secret");
+  await root.users.grant("root", "admin");
+  await root.auth.enable();
+  await root.users.rotatePassword("root", "the newer secret");
+  expect((await root.users.olderPassword("root")).members).toMatchObject([{ uses: [] }]);
+}, 60_000);
+
 test("other accounts of the machine cannot read the signing keys in a new data directory", () => {
   expect(statSync(stage.start({}).config.dataDir).mode & 0o777).toBe(0o700);
 });

@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { formatAddress } from "../../../src/address/address.ts";
+import { PasswordUses } from "../../../src/service/access/password-uses.ts";
 import { checkChange } from "../../../src/standby/admission.ts";
 import { usersCommand } from "../../../src/wire/command.ts";
 import { passwordsLevel } from "../../../src/wire/feature-level.ts";
@@ -76,6 +78,40 @@ test.each([false, true])("of two simultaneous rotations, only one succeeds (repl
     for (const password of [alice.password, accepted]) await as({ ...alice, password }).get("shop/a");
   }, 3)(),
 );
+
+test("the uses of the older password come from all members, and a stopped or an older one is named", async () => {
+  const stage = new UsersStage(5);
+  const { world } = stage;
+  const [old] = world.machines;
+  old.level = passwordsLevel;
+  await stage.start();
+  const [stopped, used] = world.machines.filter((machine) => machine !== old && machine !== world.leader);
+  await stage.change({ type: "add-user", user: "job", hash: quickHash("older") });
+  await stage.as(passwordOf("job", "older"), used);
+  const { users } = stage.library("root");
+  await world.wait(users.rotatePassword("job", "newer"));
+  await stage.as(passwordOf("job", "newer"));
+  await world.wait(stopped.stop());
+  const { members } = await world.wait(users.olderPassword("job"));
+  expect(members.map(({ address }) => address)).toEqual(world.addresses.map(formatAddress));
+  expect(members.map(({ error, uses }) => error ?? uses.length)).toEqual(
+    world.machines.map((machine) => {
+      if (machine === old) return "it is older than version 0.17.0";
+      return machine === stopped ? "it is not connected" : Number(machine === used);
+    }),
+  );
+  await world.stop();
+});
+
+test("among many hosts, the connected ones and the latest ones are reported", () => {
+  let nowMs = 0;
+  const uses = new PasswordUses({ wallMs: () => nowMs++ }, { meta: { revision: 0 } });
+  const login = { principal: 1, userGeneration: 1 };
+  uses.hold(login, "idle:1");
+  for (let at = 0; at < 1000; at++) uses.note(login, `${at}:1`);
+  const latest = Array.from({ length: 99 }, (_, at) => `${999 - at}`);
+  expect(uses.report(1, 1).uses.map(({ host }) => host)).toEqual(["idle", ...latest]);
+});
 
 test("a rotation without a check, as 0.16.0 sends it, replaces the newer password at every level", async () => {
   const stage = await new UsersStage(1).start();

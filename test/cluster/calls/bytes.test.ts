@@ -126,6 +126,8 @@ test("each call and its answer have the recorded bytes", async () => {
   const login = { env: world, user: "root", password: "secret" };
   const root = new KVClient(clientEndsOf([first.address], world), login);
   await record("login", method.login, () => root.auth.login("root", "secret"), /(?<=-> 04726f6f7440).{128}/);
+  await world.wait(root.users.rotatePassword("root", "the next secret"));
+  await record("passwordUses", method.passwordUses, () => root.users.olderPassword("root"), /(?<=-> 01).+/);
   // The simulated network has no TLS, so only the authorizer is told that the server is secure.
   const { authorizer } = first.server!.services.member!;
   authorizer.isSecure = true;

@@ -63,6 +63,8 @@ const requests: [string, number, string, number?][] = [
   ["figures", 66, ""],
   ["clusterStatus", 67, ""],
   ["requestBackup, only asked", 68, "00"],
+  ["passwordUses, no rotation", 69, `00${text("nobody")}`],
+  ["passwordUses of one member", 69, "017f01"],
   ["servers", 12, ""],
   ["unknown", 99, ""],
 ];

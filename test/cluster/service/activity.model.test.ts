@@ -117,3 +117,25 @@ test("the history of many steady keys has no gaps", () => {
   }
   expect(counter.report().keys.flatMap(({ history }) => history)).toEqual(new Array(50 * 36).fill(0.2));
 });
+
+test("a key with conflicts keeps its row in a flood of other keys", () => {
+  const counter = new ActivityCounter(new ManualClock(), { withPrincipal: () => undefined });
+  const request = {
+    client: { remote: "a:1" },
+    rangeEnd: emptyBytes,
+    movedBytes: 1,
+    otherBytes: 0,
+    arrivedMs: 0,
+  };
+  const transaction = {
+    comparisons: [{ keys: toUtf8("hot") }, { keys: toUtf8("hot") }],
+    ifTrue: [],
+    ifFalse: [],
+  };
+  for (let at = 0; at < 20_000; at++) {
+    counter.ended({ ...request, key: toUtf8(`${at}`) }, 0);
+    if (at % 2000 === 0) counter.decided(request, transaction, { isTrue: false });
+  }
+  const rows = counter.report().keys.filter(({ conflicts }) => conflicts > 0);
+  expect(rows).toMatchObject([{ name: toHex(toUtf8("hot")), conflicts: 10 }]);
+});

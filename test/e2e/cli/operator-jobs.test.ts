@@ -1,9 +1,12 @@
 // Goal: an operator's usual jobs take one command each, and obey the user's permissions.
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { kvraft } from "../../support/processes/binary.ts";
+import { readFileSync } from "node:fs";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
-import { started } from "../security/main-port-cluster.ts";
+import { GrpcClient } from "../etcd/clients.ts";
+import { asRoot, etcdClientOf, started } from "../security/main-port-cluster.ts";
+import { Terminal } from "../terminal.ts";
 
 let cluster;
 beforeAll(async () => {
@@ -21,7 +24,7 @@ async function added(line) {
   const url = (await admin(`user add ${line} --url`)).stdout.trim();
   const { username: user, password } = new URL(url);
   const run = (words) => kvraft([...words.split(" "), "--timeout=60s"], { env: { KVRAFT_URL: url } });
-  return { run, client: cluster.client({ user, password, timeoutMs: 60_000 }) };
+  return { run, url, user, password, client: cluster.client({ user, password, timeoutMs: 60_000 }) };
 }
 
 test("a bad deploy is taken back, and the changes of other users stay", async () => {
@@ -83,4 +86,139 @@ test("--read-only takes over no role that may write", async () => {
   for (const line of ["role add left", "role grant left readwrite --prefix d/"]) await admin(line);
   expect((await admin("user add left --prefix d/ --read-only --url")).stderr).toContain("is in use");
   expect((await admin("user add left --read-only --url")).code).toBe(2);
+});
+
+const http = (path, options) =>
+  fetch(`https://${cluster.address(0)}/${path}`, { ...options, tls: { ca: readFileSync(cluster.key.ca) } });
+const olderPasswordOf = async (user) =>
+  JSON.parse((await admin(`user show ${user} -o json`)).stdout).olderPassword;
+
+test("user show lists the use of the older password and of its tokens, on every port", async () => {
+  const { run, user, password, client } = await added("rotating --prefix r/");
+  await client.close();
+  const headers = { Authorization: `Basic ${btoa(`${user}:${password}`)}` };
+  const newer = (await admin("user rotate rotating")).stdout.trim();
+  await kvraft(["put", "r/a", "1"], { env: { KVRAFT_URL: newer } });
+  expect((await admin("user show rotating")).stdout).toMatch(
+    /\nolder password\n {2}\S+: no use since its start, /,
+  );
+
+  using etcd = new GrpcClient(cluster.address(0), { tls: cluster.key });
+  const { token } = await etcd.call("Authenticate", { name: user, password });
+  etcd.headers = { token };
+  const bearer = { Authorization: `Bearer ${token}` };
+  const useOf = async () => (await olderPasswordOf(user)).members[0].uses[0];
+  const becomes = (connections) =>
+    until(`${connections} connections`, async () => (await useOf()).connections === connections);
+  for (const request of [
+    () => http("v1/kv/r/a", { headers }),
+    () => http("v1/kv/r/a", { headers: bearer }),
+    // The port remembers the token from the first call on.
+    ...[1, 2].map(() => () => etcd.call("Range", { key: "r/a" })),
+    () => run("get r/a"),
+  ]) {
+    const beforeMs = Date.now();
+    await request();
+    expect((await useOf()).lastUsedMs).toBeGreaterThanOrEqual(beforeMs);
+  }
+  await becomes(0);
+  expect((await admin("user show rotating")).stdout).toMatch(
+    /: last used by 127.0.0.1, \d+s ago \(20.*Z\)\n$/,
+  );
+
+  const [idle, stop] = [
+    cluster.client({ token, user: undefined, password: undefined }),
+    new AbortController(),
+  ];
+  await idle.get("r/a");
+  await http("v1/watch?key=r/a", { headers, signal: stop.signal });
+  const watch = etcd.open("Watch", { createRequest: { key: "r/a" } });
+  await watch.response(0);
+  expect((await admin("user show rotating")).stdout).toEndWith(": in use by 127.0.0.1 (3 connections)\n");
+  stop.abort();
+  watch.stream.cancel();
+  await idle.close();
+  await becomes(0);
+
+  const own = await run("user show rotating -o json");
+  expect(JSON.parse(own.stdout)).toEqual({ name: user, roles: [user], hasPassword: true, isRotating: true });
+});
+
+test("at a terminal, --finish names who would be locked out and asks, but not in a script", async () => {
+  const { client } = await added("finishing --prefix f/");
+  await admin("user add operator --url");
+  const env = { KVRAFT_URL: (await admin("user rotate operator")).stdout.trim() };
+  await admin("user grant operator admin");
+  await client.get("f/a");
+  await admin("user rotate finishing");
+  for (const [answer, code] of [
+    ["n", 1],
+    ["y", 0],
+  ]) {
+    await client.get("f/a");
+    const terminal = new Terminal(["user", "rotate", "finishing", "--finish"], cluster.directory, env);
+    await terminal.see("in use by 127.0.0.1 (1 connection)");
+    await terminal.see("[y/N] ");
+    terminal.press(`${answer}\r`);
+    expect(await terminal.ended()).toBe(code);
+  }
+  await expect(client.get("f/a")).rejects.toMatchObject({ code: "ErrUnauthenticated" });
+  await client.close();
+
+  // The operator's own login is a use of the older password from here on.
+  await admin("user rotate operator --finish");
+  await admin("user rotate operator");
+  const script = Bun.spawn(["sh", "-c", '"$0" user rotate operator --finish; exit $?', binary], {
+    env: cleanEnvironment(env),
+    terminal: { data: () => {} },
+    timeout: 30_000,
+  });
+  expect(await script.exited).toBe(0);
+  script.terminal.close();
+  expect(await olderPasswordOf("operator")).toBeUndefined();
+});
+
+test("conflicts count on every port, at the keys of their conditions, and whileHeld grants no lease", async () => {
+  const client = cluster.client({ timeoutMs: 60_000 });
+  using etcd = await etcdClientOf(cluster);
+  await client.put("s/hot", "0");
+  const post = (body) => http("v1/txn", { ...asRoot, method: "POST", body });
+  const lease = await etcd.call("LeaseGrant", { TTL: 600n });
+  const { key } = await etcd.call("Lock", { name: "s/lock", lease: lease.ID });
+  const whileHeld = { key, fence: (await client.getRecord(key)).created };
+  const before = await client.activity();
+
+  await client.compareAndSet("s/hot", "never", "1");
+  await client.compareAndSet("s/hot", "never", "1", { whileHeld });
+  let attempts = 0;
+  await client.transact(async (tx) => {
+    tx.put("s/order", await tx.get("s/hot"));
+    if (attempts++ === 0) await client.compareAndSet("s/hot", "0", "1", { whileHeld });
+  });
+  await http("v1/kv/s/hot", { method: "PUT", body: "1", headers: { ...asRoot.headers, "If-Match": '"1"' } });
+  await http("v1/kv/s/new", { ...asRoot, method: "PUT", body: "1" });
+  for (const branch of ["then", "else"]) {
+    const put = `"${branch}":[{"type":"put","key":"s/other","value":"1"}]`;
+    expect((await post(`{"if":[{"type":"missing","key":"s/hot"}],${put}}`)).status).toBe(200);
+  }
+  await etcd.call("Txn", {
+    compare: [{ key: "s/hot", target: 1, createRevision: 0n }],
+    success: [{ requestPut: { key: "s/hot", value: "1" } }],
+    failure: [{ requestRange: { key: "s/hot" } }],
+  });
+  for (let at = 0; at < 100; at++) await client.transact((tx) => tx.get("s/hot"), { whileHeld });
+
+  const metrics = await (await http("metrics", asRoot)).text();
+  expect(metrics.match(/(?<=^kvraft_transaction_conflicts_total).*/gm).sort()).toEqual([
+    '{protocol="etcd"} 1',
+    '{protocol="http"} 2',
+    '{protocol="native"} 3',
+  ]);
+  const { total, keys } = JSON.parse((await admin("top -o json")).stdout);
+  expect(keys.filter((row) => row.conflictsPerSecond > 0)).toMatchObject([
+    { key: "s/hot", conflictsPerSecond: total.conflictsPerSecond },
+  ]);
+  expect(total.grantsPerSecond).toBeLessThan(before.total.grantsPerSecond + 1);
+  expect((await admin("top")).stdout).toMatch(/^[\d.]+ conflicts\/s, of which [\d.]+ at s\/hot$/m);
+  await client.close();
 });

@@ -9,7 +9,7 @@ import { until } from "../../support/wait.ts";
 import { etcd3Of } from "../etcd/clients.ts";
 import { chromiumPath, fillLogin, flawsOf, launchBrowser } from "./browser.ts";
 
-// Goal: one command names the cause of an incident, and so does the console. Method: four incidents, one after the other,
+// Goal: one command names the cause of an incident, and so does the console. Method: five incidents, one after the other,
 // on three servers under background load. With SCREENSHOTS=directory, the page is saved as pictures.
 
 if (chromiumPath === null)
@@ -160,6 +160,20 @@ test("a prefix that fills the quota is named by the command that the refusal poi
     await page?.locator(".treemap a:first-child", { hasText: name }).click();
   await page?.locator(".treemap [data-kind=key]").first().click();
   await page?.waitForURL(/#keys\?key=uploads%2Fvideos%2F\d+$/);
+});
+
+test("a key with conflicts is named, although other keys have more requests", async () => {
+  await using _ = load(6, 100, (count) =>
+    count % 3 === 0 ? client.compareAndSet("stock/tea", "never", "1") : client.get("stock/coffee"),
+  );
+  await prints(["top", "--by", "key"], /CONFLICTS\/S {2}KEY\n.* [1-9]\d {2}stock\/tea\n/);
+  await page?.goto(`${urls[0]}/#activity`);
+  await firstOf("Load by key", "stock/tea")?.waitFor();
+  await page
+    ?.locator('[aria-label="Load by key"] tbody tr:first-child [data-column="Conflicts/s"]', {
+      hasText: /^[1-9]\d/,
+    })
+    .waitFor();
 });
 
 test.skipIf(chromiumPath === null)(

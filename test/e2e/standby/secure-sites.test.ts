@@ -46,6 +46,11 @@ test("a standby with a URL of the shared key's old CA follows after a rotation o
   await east.restart();
   await west.follows(east);
   expect(await west.run("cat server.txt")).not.toContain("TLS fails");
+
+  // The standby's own login is a use of the older password, and neither site can ask the other.
+  await east.run("kvraft user rotate standby > next.url");
+  await east.shows("kvraft user show standby", /in use by .*\n {2}the standby at \S+: not asked/);
+  await west.shows("kvraft user show standby", /no use since .*\n {2}the primary at \S+: not asked/);
 });
 
 test("a secure standby of an open source is told to set tls: false, and then follows", async () => {

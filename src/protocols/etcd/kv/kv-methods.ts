@@ -107,9 +107,14 @@ export const kvMethods: readonly GrpcMethod[] = [
       admitted(call, transaction);
       const forwarded =
         forwards(call) && !isReadOnly(transaction) && (await forwardWrite(call, "Txn", request, transaction));
-      if (forwarded) return forwarded;
+      const { counter } = call.host.services;
+      if (forwarded) {
+        counter?.decided(call, transaction, { isTrue: forwarded.succeeded });
+        return forwarded;
+      }
       try {
         const result = await call.db.transact(call, transaction, isStale);
+        counter?.decided(call, transaction, result);
         return {
           header: call.header(result.revision),
           ...txnResponseOf(request, transaction, result, result.revision),

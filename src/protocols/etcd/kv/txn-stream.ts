@@ -23,6 +23,7 @@ export async function streamTxn(
   isStale: boolean,
 ): Promise<undefined> {
   const { pin, branch } = await call.db.chooseBranch(call, transaction, isStale);
+  call.host.services.counter?.decided(call, transaction, { isTrue: branch.isTrue });
   const parts = [
     call.encode({ header: call.header(pin.revision) }),
     ...(await measureBranch(call, pin, branch)),

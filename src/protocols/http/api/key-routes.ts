@@ -193,6 +193,7 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
   const done = await (hasIdempotencyKey(call) && isReadOnly(asked)
     ? NewTransaction.run(call.client.transaction(), asked)
     : run(call, asked));
+  call.host.server?.services.counter?.decided(call.metered, asked, done);
   return largeJsonResponse(call, () => resultJson(asked, done), { "Kvraft-Revision": `${done.revision}` });
 }
 
@@ -219,7 +220,10 @@ async function tryConditions(
   for (let at = 0; ; at++) {
     const asked = { continuesAfterFailure: false, comparisons: tries[at]!, ifTrue, ifFalse };
     const done = await run(call, asked);
-    if (done.isTrue || at === tries.length - 1) return done;
+    if (done.isTrue) return done;
+    if (at < tries.length - 1) continue;
+    call.host.server?.services.counter?.decided(call.metered, asked, done);
+    return done;
   }
 }
 

@@ -39,6 +39,7 @@ const rates = {
   latencyMs: Type.Optional(real),
   serverMsPerSecond: real,
   grantsPerSecond: real,
+  conflictsPerSecond: real,
   history: listOf(real),
 };
 const sender = { protocol: text, address: text, user: Type.Optional(text), certificate: Type.Optional(text) };
