@@ -86,11 +86,23 @@ export async function resolveEndpoints(
   return findEndpoints(context, settings, record);
 }
 
+/** Like `resolveEndpoints`, but it reads no cluster key, so the result has no `keyHolder`. */
+export function resolveWithoutKey(context: Context, settings: Settings): Promise<Endpoints> {
+  return findEndpoints(context, settings, recordFor(context), false);
+}
+
 /** Returns `backup.keyFile` of the file that --config names. Unlike `resolveEndpoints`, it needs no cluster key. */
 export async function namedBackupKeyFile(context: Context, settings: Settings): Promise<string | undefined> {
   if (settings.configPath === undefined) return undefined;
-  const server = await namedSecureServer(context, settings.configPath);
-  return (server ?? (await readConfigFile(context, settings, recordFor(context)))?.config)?.backupKeyFile;
+  const withFile = readingOnce(context, settings.configPath);
+  const server = await namedSecureServer(withFile, settings.configPath);
+  return (server ?? (await readConfigFile(withFile, settings, recordFor(context)))?.config)?.backupKeyFile;
+}
+
+/** The file may be a pipe, which can be read only once. */
+function readingOnce(context: Context, path: string): Context {
+  const content = context.readFile(path, configBytesMax);
+  return { ...context, readFile: () => content };
 }
 
 /** Whether the command logs in with a URL or a client certificate. False if its configuration can no longer be read. */
@@ -105,6 +117,7 @@ async function findEndpoints(
   context: Context,
   settings: Settings,
   record: GivenSettings,
+  readsKey = true,
 ): Promise<Endpoints> {
   const { configPath } = settings;
   const url = checkVariables(context.environment, {
@@ -116,9 +129,7 @@ async function findEndpoints(
     KEY_FILE: settings.tls?.key,
   });
   const listed = listedEndpoints(context, settings);
-  // The file may be a pipe, which can be read only once.
-  const content = configPath === undefined ? undefined : context.readFile(configPath, configBytesMax);
-  const withFile = content === undefined ? context : { ...context, readFile: () => content };
+  const withFile = configPath === undefined ? context : readingOnce(context, configPath);
   const named = configPath === undefined ? undefined : await namedSecureServer(withFile, configPath);
   const readsFile = configPath === undefined ? (listed ?? url) === undefined : named === undefined;
   const file = readsFile ? await readConfigFile(withFile, settings, record) : undefined;
@@ -133,9 +144,9 @@ async function findEndpoints(
     named ?? ((url ?? file) === undefined ? await ownSecureServer(context, listed?.servers) : undefined);
   // Whoever gives a certificate, or a CA and a user, does not mean the key.
   const hasLogin = tls !== undefined && (tls.cert ?? givenUser(context, settings)) !== undefined;
-  const keyHolder = hasLogin ? undefined : secure?.keyHolder();
+  const keyHolder = hasLogin || !readsKey ? undefined : secure?.keyHolder();
   if (keyHolder !== undefined && givenUser(context, settings) === undefined) refuseHalfLogin(context, tls);
-  if (listed?.needsTls && (tls ?? keyHolder) === undefined)
+  if (readsKey && listed?.needsTls && (tls ?? keyHolder) === undefined)
     throw new KvraftError(
       "USAGE",
       `Cannot use ${listed.source}: https needs TLS; name the servers' CA with --cacert FILE`,

@@ -30,7 +30,11 @@ export function serverConfigOf(
   text: string | undefined,
   path: string,
 ): ServerConfig | undefined {
-  if (text !== undefined && !isServerFile(text, path)) return undefined;
+  return text === undefined || isServerFile(text, path) ? readAsServerConfig(context, text, path) : undefined;
+}
+
+/** Also reads a file that has only `servers`, and so could be a client's. */
+export function readAsServerConfig(context: Context, text: string | undefined, path: string): ServerConfig {
   // No setting that a command uses depends on `me`, and the file may be that of another machine.
   const given = new GivenSettings({ ...context.environment }, new Map([["me", "0"]]), "", context.homeDir);
   return parseServerConfig(text, path, given).config;

@@ -76,10 +76,10 @@ export async function besideLocalFiles(
   }
   const found = await ownConfigAt(context, localPath);
   if (found === undefined) return chosen;
-  const { mayList, serverConfigOf } = await import("./key-holder.ts");
+  const { mayList, readAsServerConfig } = await import("./key-holder.ts");
   const config = await context
     .readFile(localPath, configBytesMax)
-    .then((content) => content && serverConfigOf(context, configText(content, localPath), localPath))
+    .then((content) => content && readAsServerConfig(context, configText(content, localPath), localPath))
     .catch(ignoreKvraftError);
   // An open server's file may be complete only with that server's variables.
   if (config === undefined && found instanceof KvraftError) throw found;

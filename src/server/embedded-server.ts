@@ -44,10 +44,12 @@ export async function startKVServer(
   const given = new GivenSettings({}, new Map(), "", homeDirectory(), memoryLimit());
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
   // The main port must not speak a protocol whose settings are ignored.
-  const protocols = (config.protocols ?? (["native", "http", "etcd"] as const)).filter(
-    (name) => name === "native" || (options[name] ?? config[name] === undefined),
-  );
-  const obeyed = { ...config, protocols };
+  const offered = mainPortProtocolsOf(config);
+  const wanted = offered.filter((name) => options[name] ?? config[name] === undefined);
+  const obeyed = {
+    ...config,
+    ...(wanted.length < offered.length && { protocols: ["native" as const, ...wanted] }),
+  };
   const onMainPort: readonly string[] = mainPortProtocolsOf(obeyed);
   for (const part of optionalParts) {
     if (options[part] === true && config[part] === undefined && !onMainPort.includes(part))

@@ -1,4 +1,5 @@
 import type { MemberUpgradeStatus } from "../api/status.ts";
+import type { ServerConfig } from "../config/config.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
 import { fieldOfSetting, type SettingRows } from "../config/setting.ts";
 import { serverSettings } from "../config/settings.ts";
@@ -16,17 +17,25 @@ export function upgradeReportOf({
 }: Replica): MemberUpgradeStatus {
   const oldestVersion = firstReleaseOf(machine.featureLevel) ?? version;
   const finalizeAfterMs = finalizeAfterMsOf(config);
+  const missingSettings = compareVersions(oldestVersion, "0.17.0") < 0 ? neededByPreviousRelease(config) : [];
   return {
     oldestVersion,
     pending: featuresAbove(machine.featureLevel, level),
     waitedMs: levelRaiser.waitedMs,
     ...(finalizeAfterMs < Infinity && { finalizeAfterMs }),
     ...(config.levelMax !== undefined && { levelMax: config.levelMax }),
-    // Before 0.17.0, a site cannot log in at the other with the cluster key, and so could not fence itself.
-    ...(config.standby?.usesClusterKey &&
-      compareVersions(oldestVersion, "0.17.0") < 0 && { missingSettings: ["standby.urlFile"] }),
+    ...(missingSettings.length > 0 && { missingSettings }),
     newSettings: settingsAfter(oldestVersion, serverSettings, config),
   };
+}
+
+/** Returns the settings that this server can do without, and that 0.16.0 needs. */
+function neededByPreviousRelease({ standby, etcd }: ServerConfig): string[] {
+  return [
+    // That release cannot log in at the other site with the cluster key, and so could not fence itself.
+    ...(standby?.usesClusterKey ? ["standby.urlFile"] : []),
+    ...(etcd?.listen.length === 0 ? ["etcd.listen"] : []),
+  ];
 }
 
 /** Returns the given settings that `version` does not know, and therefore refuses. */

@@ -29,8 +29,6 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
   const files = members.map(({ nodeId, address }) => {
     const file = nodes.find((node) => node.nodeId === nodeId)?.configuration;
     return {
-      // A member that does not answer probably shares the leader's file.
-      isMeByHostName: file === undefined && leading.isMeByHostName,
       ...file,
       address,
       listed: file?.servers.split(" ").map(placeOfText) ?? [],
@@ -55,10 +53,10 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
     ]
       .map((line) => `    ${line}\n`)
       .join("");
-  const titleOf = ({ address, dataDir, isMeByHostName }: (typeof files)[number]): string =>
-    dataDir === undefined && !isMeByHostName
-      ? `${address} (also set dataDir to its present directory)`
-      : address;
+  // Nothing is known about the file of a member that does not answer.
+  const keep = leading.isMeByHostName ? "keep me: hostname if it has that, and " : "";
+  const titleOf = ({ address, dataDir }: (typeof files)[number]): string =>
+    dataDir === undefined ? `${address} (${keep}also set dataDir to its present directory)` : address;
   const blocks = [...Map.groupBy(files, linesOf)]
     .filter(([lines]) => lines !== "")
     .map(([lines, sharing]) => `  ${sharing.map(titleOf).join(", ")}:\n${lines}`);

@@ -67,7 +67,8 @@ export function permissionLines({ permissions }: Role, { encoding }: Settings): 
     if ("key" in permission) return words(permission.key);
     if ("prefix" in permission) return `--prefix ${word(permission.prefix)}`;
     const { start, end } = permission;
-    return end === undefined ? `--start ${word(start)}` : `--range ${words(start, end)}`;
+    if (end === undefined) return `--start ${word(start)}`;
+    return start.length === 0 ? `--end ${word(end)}` : `--range ${words(start, end)}`;
   };
   return permissions.map((permission) => `${permission.access} ${keysOf(permission)}\n`);
 }

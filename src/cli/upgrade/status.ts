@@ -44,7 +44,10 @@ const columns: readonly Column<UpgradeMember>[] = [
 function upgradeText(status: UpgradeStatus, nowMs: number): string {
   const { level, pending, members, rollbackTo } = status;
   const settings = members.flatMap(({ address, newSettings, missingSettings = [] }) => [
-    ...newSettings.map((name) => `${address}: remove the setting ${name} before a rollback to ${rollbackTo}`),
+    ...newSettings.map(
+      (name) =>
+        `${address}: remove the setting ${name} before a rollback to ${rollbackTo}; a variable may stay`,
+    ),
     ...missingSettings.map(
       (name) => `${address}: add the setting ${name} before a rollback to ${rollbackTo}`,
     ),

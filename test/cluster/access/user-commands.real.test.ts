@@ -48,6 +48,8 @@ test(
       { access: "read", start: "x" },
       { access: "read", prefixBase64: "/w==" },
     ]);
+    const below = "role grant r read --end m\nrole show r\nrole revoke r read --end m\n";
+    expect((await run("repl", below)).out).toContain("read --end m\n");
     expect(await run("repl", `${script("revoke")}role show r\nrole delete r\nrole list\n`)).toEqual({
       ...ok,
       out: "admin\nshop\n",

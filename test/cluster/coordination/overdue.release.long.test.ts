@@ -97,7 +97,10 @@ test("a lease behind thousands of overdue ones is not shown after its time", asy
   await world.wait(world.client().put("a", "1"));
   const raw = new RawClient(world, world.leader!);
   raw.propose(commandOf(Array.from({ length: 9_000 }, (_, at) => grant(leaseId(at + 1), 100))));
-  await world.run(108);
+  const leases = () => metric(world.leader!, "leases");
+  await world.until(() => leases() > 0, "the grants");
+  await world.run(100);
+  expect(leases()).toBeGreaterThan(0);
   const reply = raw.range(leasesRead(leaseId(9_000)));
   await world.until(() => reply.status !== undefined, "an answer");
   expect(Buffer.from(reply.payload).toString("hex")).not.toContain(leaseId(9_000));

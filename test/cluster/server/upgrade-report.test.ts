@@ -35,3 +35,10 @@ test("a site that logs in with the cluster key needs a URL before a rollback", (
   expect(reportOf(site("")).missingSettings).toEqual(["standby.urlFile"]);
   expect(reportOf(site(", urlFile: u")).missingSettings).toBeUndefined();
 });
+
+test("a section etcd that only sets up the main port needs a port before a rollback", () => {
+  const server = (more: string) => `secure: true\nclusterKey: k\netcd: {tokenTtl: 5m${more}}`;
+  expect(reportOf(server("")).missingSettings).toEqual(["etcd.listen"]);
+  expect(reportOf(server(", listen: 127.0.0.1:2379")).missingSettings).toBeUndefined();
+  expect(reportOf("secure: true\nclusterKey: k").missingSettings).toBeUndefined();
+});

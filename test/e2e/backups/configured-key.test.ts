@@ -71,7 +71,8 @@ describe.each([
     expect((await save("etcd-encrypted", ...forEtcd, "--backup-key=backup.key")).kind).toBe("encrypted");
 
     const { stderr: advice } = await run(["compact", "--purge", "--yes"]);
-    expect(advice).toContain('"kvraft snapshot save FILE --backup-key KEYFILE"');
+    expect(advice).toContain('"kvraft snapshot now"');
+    expect(advice).not.toContain("snapshot save");
 
     await server.stop();
     const stopped = ["-c", "kvraft.yml", "snapshot", "save", "stopped", "--data-dir=data", "--uncommitted"];

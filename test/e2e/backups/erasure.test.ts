@@ -35,7 +35,7 @@ test("after snapshot now, the older backups can go without an alarm", async () =
   expect(first).toMatch(/\/backups\/kvraft-\S+\.kvraft\n$/);
   expect([file, `${file}\n` === first]).toEqual([join(to, name), false]);
   expect(readFileSync(file).includes("person/")).toBe(false);
-  await Bun.$`find ${to} -name ${`${name.slice(0, 24)}*`} ! -name ${name.replace(/kvraft$/, "*")} -delete`;
+  await Bun.$`find ${to} -maxdepth 1 -name ${"kvraft-*"} ! -name ${name.replace(/kvraft$/, "*")} -delete`;
   expect(readdirSync(to).filter((each) => each.endsWith(".kvraft"))).toEqual([name]);
 
   await awaitSaved(client, await client.put("later", "1"));

@@ -17,6 +17,7 @@ test.skipIf(Bun.spawnSync([...inOwnNetwork, "ip", "link"]).exitCode !== 0)(
       noAnswer: blocked,
       noPassword: blocked,
       absent: { code: 0, stderr: expect.stringContaining("no server's host name is known") },
+      noKeyYet: { code: 0, stderr: expect.stringContaining("no server's host name is known") },
       healthy: { code: 0, stderr: "" },
       leaderless: { code: 0, stderr: "" },
     });

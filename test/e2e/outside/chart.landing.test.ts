@@ -418,6 +418,7 @@ test.each([
   [{ auth: { clientCertificates: "required" } }, "set tls.secret"],
   [{ secure: false, tls: { secret: "tls" }, clusterKeySecret: "key" }, "remove clusterKeySecret"],
   [{ auth: { rootPasswordSecret: "root" } }, "remove auth.rootPasswordSecret"],
+  [{ secure: false, protocols: ["native", "http"] }, "remove protocols"],
   [{ secure: "false" }, "/secure"],
   [{ config: { secure: false } }, "secure"],
   [{ prometheusRule: { enabled: true } }, "set serviceMonitor.enabled"],

@@ -42,6 +42,11 @@ async function sync(wanted, surplus, env = {}) {
     ),
     noPassword: sync(healthy.endpoints, "failing", { KVRAFT_USER: "root", KVRAFT_PASSWORD_FILE: "absent" }),
     absent: sync(pod("failing"), "absent"),
+    noKeyYet: sync(pod("failing"), "absent", {
+      KVRAFT_SERVERS: `${pod("failing")},${pod("absent")}`,
+      KVRAFT_SECURE: "true",
+      KVRAFT_CLUSTERKEY: "absent",
+    }),
     healthy: sync(healthy.endpoints, "failing"),
     leaderless: sync(leaderless.endpoints, "failing"),
   };

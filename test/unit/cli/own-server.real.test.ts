@@ -79,7 +79,11 @@ test("a command reaches neither the default servers nor those of the user's file
     "kvraft.yml": local,
     "/config/kvraft/client.yml": `servers: [${production}]`,
   });
-  for (const text of [`servers: [${trial}]\ndataDir: d`, "servers: [stage1.invalid]\nsecure: false"])
+  for (const text of [
+    `servers: [${trial}]`,
+    `servers: [${trial}]\ndataDir: d`,
+    "servers: [stage1.invalid]\nsecure: false",
+  ])
     expect(await targetOf({ "kvraft.yml": text })).toContain("other servers than the default ones");
   for (const text of [`servers: [${trial}]\ndataDir: d`, secure(trial)])
     expect(await targetOf(withUserFile(text), variables)).toContain(

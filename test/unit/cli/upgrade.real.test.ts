@@ -40,7 +40,7 @@ test("upgrade status shows each version, and the settings that prevent a rollbac
   expect((await worldOf(old, configured).run("upgrade", "status")).out).toStartWith(
     "ADDRESS  VERSION  LEVEL\ns1:5001  0.16.0   9\ns2:5001  0.16.1   9\n\n" +
       "feature level: 9; there is nothing to finalize\nrollback: possible to 0.16.0, with no deadline\n" +
-      "s2:5001: remove the setting upgrade before a rollback to 0.16.0\n",
+      "s2:5001: remove the setting upgrade before a rollback to 0.16.0;",
   );
 });
 

@@ -23,6 +23,9 @@
 {{- if and .Values.auth.rootPasswordSecret (include "kvraft.isSecure" .) }}
   {{- fail "Cannot deploy kvraft: in a secure cluster, commands log in with the cluster key; remove auth.rootPasswordSecret, or set secure=false" }}
 {{- end }}
+{{- if and (without (.Values.protocols | default list) "native") (not (include "kvraft.isSecure" .)) }}
+  {{- fail "Cannot deploy kvraft: with secure=false, the main port speaks only the native protocol; remove protocols" }}
+{{- end }}
 {{- if and (or .Values.backup.keySecret .Values.backup.endpoint .Values.backup.region) (not .Values.backup.to) (not .Values.restore.from) }}
   {{- fail "Cannot deploy kvraft: the backups have settings but no destination; set backup.to, or after a drill remove backup.keySecret, backup.endpoint and backup.region" }}
 {{- end }}
