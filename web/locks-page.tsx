@@ -49,7 +49,6 @@ export function LocksPage({ status }: { status: Status | undefined }) {
         label="Prefix of the locks"
         name="prefix"
         class="code"
-        value={prefix}
         onChange={(event) => setPrefix(event.currentTarget.value)}
       />
       {mayList ? (

@@ -229,6 +229,8 @@ describe.skipIf(chromiumPath === null)("the console", () => {
     await tab.see("No key contains this text", ".matches");
     await tab.go("#locks");
     await tab.page.getByLabel("Prefix of the locks").fill("nowhere");
+    // Each status renders the page again, which must keep what is typed.
+    for (const _ of [1, 2]) await tab.page.waitForResponse(/v1\/status/);
     await tab.page.keyboard.press("Enter");
     await tab.see("Nobody holds a lock with this prefix");
   });

@@ -105,7 +105,7 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
     await tab.page.selectOption("[name=role]", { index: 1 });
     await tab.click("Grant");
     await tab.page.waitForSelector("dialog", { state: "detached" });
-    const { users } = await (await fetch(`${site.url}/v1/users`)).json();
+    const { users } = await (await fetch(`${site.url}/v1/users`, { headers: headersFor(site.url) })).json();
     expect(users.find(({ name }) => name === "spaced").roles).toEqual(["a  b"]);
   });
 
