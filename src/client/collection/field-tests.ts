@@ -21,8 +21,8 @@ export interface ValueField {
 /** Bounds the work for a value with many doubtful fields. The fields that are then untested stay. */
 const testsMin = 32;
 const testedBytesMax = 1024 * 1024;
-/** Only a schema that accepts any value accepts this one. Unlike a symbol, it can be cloned. */
-export const probe = Number.NaN;
+/** No JSON has this value. Unlike a symbol, it passes a preprocess that clones values or converts them to text. */
+export const probe = Number.POSITIVE_INFINITY;
 
 /** The outer fields come first. An invalid value has no output, so it hides all its fields. */
 export function valueFieldsOf(schema: StandardSchema | undefined, json: string): ValueField[] {
@@ -86,8 +86,7 @@ export function ignoredFields(schema: StandardSchema, json: string, fields: Valu
     const half = group.length >> 1;
     if (
       isSameWith(tried, () => undefined) &&
-      // An object without a prototype is truthy, and throws if it is compared with a number or converted to a text.
-      isSameWith(tried, (field) => (isContainer(field.value) ? probe : Object.create(null))) &&
+      isSameWith(tried, () => probe) &&
       isSameWith(booleans, (field) => !field.value)
     )
       ignored = tried;

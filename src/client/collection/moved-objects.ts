@@ -163,8 +163,13 @@ function mayHaveMoved(from: Part, to: Part): boolean {
       keptCount++;
   }
   if (isRemoved && isNew) return taken.length > 0 || shapeOf(from.output) === shapeOf(to.given);
-  // A new key with some old values of another is a copy, as in a history.
-  if (isNew && to.place === "") return false;
+  // A new key with some old values of another is a copy, as in a history, unless it has all and the other keeps none.
+  if (isNew && to.place === "")
+    return (
+      taken.length > 1 &&
+      taken.length === from.before.size &&
+      taken.every((path) => from.after.get(path) !== from.before.get(path))
+    );
   const isString = (path: string): boolean => to.after.get(path)!.startsWith('"');
   if (from.given === from.output)
     return !isNew && (isSameJson(from.output, to.given) || taken.filter(isString).length > keptCount);

@@ -1,15 +1,8 @@
 /** Finds the fields that a schema reads, by giving it a value whose fields are getters. */
 
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import {
-  changed,
-  ignoredFields,
-  pathOf,
-  probe,
-  testsFor,
-  type ValueField,
-  valueFieldsOf,
-} from "./field-tests.ts";
+import { declaredNamesOf } from "./declared-names.ts";
+import { ignoredFields, pathOf, testsFor, type ValueField, valueFieldsOf } from "./field-tests.ts";
 import { canonicalTextOf, outputFor, readsAs } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
 
@@ -36,19 +29,19 @@ function onlyCopied(schema: StandardSchema, json: string, fields: ValueField[]):
   const value: Json = JSON.parse(json);
   const { enumerated, named } = readsOf(schema, value);
   const copied = fields.filter(
-    ({ holder, place }) => enumerated.get(holder)?.has(place) && !named.has(place),
+    ({ holder, name, place }) => enumerated.get(holder)?.has(name) && !named.has(place),
   );
-  if (copied.length === 0) return copied;
+  const mayBeDeclared = copied.length === 0 ? undefined : declaredNamesOf(schema);
+  if (mayBeDeclared === undefined) return [];
   const added = addedValues(value, outputFor(schema, json));
-  // A loose object also enumerates the fields that it does not declare, but it accepts any value in them, or keeps them.
-  const stripsCopy = (holder: string): boolean => {
-    const probes = new Map(Array.from(enumerated.get(holder)!, (place) => [place, probe]));
-    if (!resultOf(schema, changed(value, probes)).issues) return false;
-    return readsAs(schema, JSON.stringify(marked(value, holder)), json);
-  };
+  // A loose object also enumerates, but only the fields that it does not declare, and it keeps them.
+  const stripsCopy = (holder: string): boolean =>
+    enumerated.get(holder)!.values().some(mayBeDeclared) &&
+    readsAs(schema, JSON.stringify(marked(value, holder)), json);
   const strips = new Map<string | undefined, boolean>();
   let testsLeft = testsFor(json);
-  return copied.filter(({ value: content, holder, parent }) => {
+  return copied.filter(({ name, value: content, holder, parent }) => {
+    if (mayBeDeclared(name)) return false;
     // The output may have it under another name. `ignoredFields` tests both values of a boolean.
     if (typeof content !== "boolean" && added.has(canonicalTextOf(content))) return false;
     if (!strips.has(parent?.path) && testsLeft-- > 0) strips.set(parent?.path, stripsCopy(holder));
@@ -56,7 +49,7 @@ function onlyCopied(schema: StandardSchema, json: string, fields: ValueField[]):
   });
 }
 
-/** Sorts the places that the schema reads into those of an enumeration, by their object, and those read by name. */
+/** Returns the names that the schema enumerates, by their object, and the places that it reads by name. */
 function readsOf(
   schema: StandardSchema,
   value: Json,
@@ -68,7 +61,7 @@ function readsOf(
     if (name === firstMark) enumerating.add(holder);
     else if (name === lastMark) enumerating.delete(holder);
     else if (!enumerating.has(holder)) named.add(pathOf(holder, name));
-    else enumerated.set(holder, (enumerated.get(holder) ?? new Set<string>()).add(pathOf(holder, name)));
+    else enumerated.set(holder, (enumerated.get(holder) ?? new Set<string>()).add(name));
   };
   resultOf(schema, watched(marked(value), onRead));
   return { enumerated, named };

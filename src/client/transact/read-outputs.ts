@@ -159,6 +159,25 @@ export class ReadOutputs {
     this.#checkRemoval(name);
   }
 
+  /** Throws TypeError if a put without a schema completes a move that loses data. */
+  checkUntypedPut(key: Bytes): void {
+    if (this.#reads.size > 0) this.#checkOverwrite(keyAsMapKey(key));
+  }
+
+  /** Throws TypeError if the result of `modify` drops what a copy of the key's output has left behind. */
+  checkModify(key: Bytes, result: Bytes): void {
+    if (this.#suspects.size === 0) return;
+    const name = keyAsMapKey(key);
+    const source = this.#suspects.has(name) ? sourceOf(this.#reads.get(name)!) : undefined;
+    if (source === undefined) return;
+    const written: Json = JSON.parse(storedJsonOf(result) ?? "null");
+    if (
+      !isContainer(written) ||
+      unaskedChange(JSON.parse(source.stored), source.output, written) !== undefined
+    )
+      this.#checkOverwrite(name);
+  }
+
   #checkOverwrite(name: string): void {
     const suspect = this.#suspects.get(name);
     if (suspect?.isWhole) throw suspect.refusal;

@@ -28,10 +28,12 @@ export class SeenKeys {
   readonly #roundedNumbers = new Set<number>();
   /** The values that have not been searched for rounded numbers yet. */
   #unsearched: Bytes[] = [];
-  /** The fields that the function has got, although no schema knows them. */
+  /** The fields of typed values that their schemas do not know. */
   readonly #fields = new Set<string>();
+  /** The fields that the function has got without a schema, with their keys. */
+  readonly #untypedFields = new Map<string, Bytes[]>();
   /** The values that have not been searched for such fields yet. */
-  #unlisted: [Bytes, StandardSchema | undefined][] = [];
+  #unlisted: [ScannedRecord, StandardSchema | undefined][] = [];
   #valueBytes = 0;
 
   find(key: Bytes): SeenKey | undefined {
@@ -53,7 +55,7 @@ export class SeenKeys {
     }
     this.#valueBytes += record.value.length;
     this.#unsearched.push(record.value);
-    this.#unlisted.push([record.value, seenPart === "value" ? undefined : seenPart]);
+    this.#unlisted.push([record, seenPart === "value" ? undefined : seenPart]);
   }
 
   /** Notes the lifetime of a stored key whose value the function has not got, such as a counter before its additions. */
@@ -73,13 +75,21 @@ export class SeenKeys {
     source.hasSeenOutput = false;
   }
 
-  /** Whether the function has got this field without a schema, or from one that does not know it. */
-  hasField(field: string): boolean {
-    for (const [value, schema] of this.#unlisted.splice(0)) {
+  /**
+   * Whether the function has got this field from a schema that does not know it, or without a schema from a key below
+   * `prefix`. Any other key may hold another kind of value, such as a form with a password.
+   */
+  hasField(field: string, prefix: Bytes): boolean {
+    for (const [{ key, value }, schema] of this.#unlisted.splice(0)) {
       const json = storedJsonOf(value);
-      if (json !== undefined) for (const each of unknownFieldsOf(schema, json)) this.#fields.add(each);
+      for (const each of json === undefined ? [] : unknownFieldsOf(schema, json))
+        if (schema !== undefined) this.#fields.add(each);
+        else if (this.#untypedFields.get(each)?.push(key) === undefined) this.#untypedFields.set(each, [key]);
     }
-    return this.#fields.has(field);
+    return (
+      this.#fields.has(field) ||
+      (this.#untypedFields.get(field) ?? []).some((key) => equalBytes(key.subarray(0, prefix.length), prefix))
+    );
   }
 
   #entryOf(key: Bytes): SeenKey {

@@ -129,7 +129,9 @@ export class TransactionKeys<Key = GivenBytes> {
   put(key: Key, value: GivenBytes, options: GivenLifetime): void {
     this.attempt.checkOpen("put");
     checkOptions("put", options, optionsOf.transactPut);
-    this.#put(this.wholeKey(key), value, options);
+    const whole = this.wholeKey(key);
+    this.attempt.seen.outputs.checkUntypedPut(whole);
+    this.#put(whole, value, options);
   }
 
   /** `encode` returns the text to store for `json`. */
@@ -160,8 +162,8 @@ export class TransactionKeys<Key = GivenBytes> {
     };
     const text = encode({ stored, hasSeenOutput, mayMerge: isAsRead, onMerge, replace, roundedNumbers });
     if (replace) seen.outputs.checkReplace(whole);
-    else if (typeof this.#seenPart !== "string")
-      seen.outputs.checkPut(whole, this.#seenPart, { json, text, stored, isMerged });
+    else if (typeof this.#seenPart === "string") seen.outputs.checkUntypedPut(whole);
+    else seen.outputs.checkPut(whole, this.#seenPart, { json, text, stored, isMerged });
     this.#put(whole, text, options);
     if (read !== undefined && isAsRead && !replace) read.written = buffer.find(whole)!.value;
   }
@@ -182,6 +184,7 @@ export class TransactionKeys<Key = GivenBytes> {
       if (given === undefined) return record && this.copyOf(record);
       attempt.checkOpen("modify");
       const value = valueBytes(given);
+      attempt.seen.outputs.checkModify(whole, value);
       attempt.buffer.put(whole, value, nextLifetime(attempt.lifetimeOf(whole)));
       return this.copyOf(this.#see(bufferedRecord({ key: whole, value })!));
     });

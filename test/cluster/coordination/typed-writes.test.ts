@@ -614,6 +614,10 @@ test.each([
   (value) => structuredClone(value),
   (value) => ({ ...value, nick: value.nick.trim() }),
   (value) => JSON.parse(JSON.stringify(value)),
+  (value) =>
+    Object.fromEntries(
+      Object.entries(value).map(([name, part]) => [name, part === true || String(part).trim()]),
+    ),
   camel,
 ])("a field that a preprocess only copies is not stored: %#", (copy) =>
   onStage(async ({ client }) => {
@@ -646,6 +650,41 @@ test.each([
   })(),
 );
 
+test(
+  "modify stores no field of an untyped value, unless that is a value of the same collection",
+  onStage(async ({ client }) => {
+    const users = client.collection("u/", z.object({ nick: z.string() }));
+    for (const key of ["signup/1", "u/old"]) await client.putJson(key, { nick: "al", [key]: "hidden" });
+    await client.transact(async (tx) => {
+      const [form, old] = [await tx.getJson("signup/1"), await tx.getJson("u/old")];
+      await tx.collection(users).modify("new", () => ({ ...form, ...old }));
+    });
+    expect(await client.getJson("u/new")).toEqual({ nick: "al", "u/old": "hidden" });
+  }),
+);
+
+const nextJob = { id: "second", tries: 0 };
+
+test.each([
+  (_, jobs) => jobs.modify("current", () => nextJob),
+  (_, jobs) => jobs.put("current", nextJob),
+  (tx) => tx.putJson("j/current", null),
+  (tx) => tx.put("j/current", ""),
+])("a copy is refused as a move if its source then loses the unknown fields: %#", (overwrite) =>
+  onStage(async ({ client }) => {
+    const jobs = client.collection("j/", z.object({ id: z.string(), tries: z.number() }));
+    await client.putJson("j/current", { id: "first", tries: 1, newer: "x" });
+    const archive = (then) =>
+      client.transact(async (tx) => {
+        tx.collection(jobs).put("done", await tx.collection(jobs).get("current"));
+        await then(tx, tx.collection(jobs));
+      });
+    expect((await errorOf(archive(overwrite))).message).toContain("tx.rename");
+    await archive((_, typed) => typed.modify("current", (job) => ({ ...job, tries: 2 })));
+    expect(await client.getJson("j/current")).toEqual({ id: "first", tries: 2, newer: "x" });
+  })(),
+);
+
 const shallow = (value) => ({ ...value });
 const Loose = z.looseObject({ nick: z.string() });
 
@@ -657,6 +696,19 @@ test.each([
     .preprocess(shallow, z.object({ nick: z.string(), user_age: z.number() }))
     .transform(({ nick }) => ({ nick })),
   z.preprocess(camel, z.object({ nick: z.string(), userAge: z.number().catch(7) })),
+  z.preprocess(
+    shallow,
+    z.object({ nick: z.string(), user_age: z.unknown() }).transform(({ nick }) => ({ nick })),
+  ),
+  z.preprocess(
+    camel,
+    z
+      .lazy(() => z.object({ nick: z.string(), userAge: z.number().catch(0) }))
+      .transform(({ nick }) => ({ nick })),
+  ),
+  z.unknown().transform((user) => ({
+    nick: z.object({ nick: z.string(), user_age: z.unknown() }).parse({ ...user }).nick,
+  })),
   z.preprocess((user) => ({ ...user, isBaby: user.user_age === 0 }), Nick.extend({ isBaby: z.boolean() })),
 ])("a field that the schema accepts or uses is stored, although it is enumerated and hidden: %#", (schema) =>
   onStage(async ({ client }) => {
