@@ -1,47 +1,69 @@
-/** Reads the names of the fields from the definition of a schema of Zod or Valibot. No standard describes that. */
+/** Looks up an object in the definition of a schema of Zod 4 or Valibot. No standard describes these definitions. */
 
 import type { StandardSchema } from "./schema.ts";
 
-/** A recursive schema may make new parts without end. */
-const partsMax = 2_000;
-
-type NameTest = (name: string) => boolean;
-
-const tests = new WeakMap<StandardSchema, NameTest | undefined>();
+/** The parts of a definition that lead to an object. The second name of each pair is Valibot's. */
+interface Definition {
+  readonly type?: string;
+  readonly kind?: string;
+  readonly shape?: Readonly<Record<string, object>>;
+  readonly entries?: Readonly<Record<string, object>>;
+  readonly element?: object;
+  readonly item?: object;
+  readonly valueType?: object;
+  readonly value?: object;
+  readonly innerType?: object;
+  readonly wrapped?: object;
+  readonly in?: object;
+  readonly out?: object;
+  readonly pipe?: unknown;
+  readonly catchall?: object;
+}
 
 /**
- * Returns a test of whether any object in the schema declares a name, also in another case, as `user_id` for `userId`.
- * Returns undefined if the schema is too large to tell.
+ * Whether the object at the path `names` certainly strips the field `name`. A name counts as declared in any spelling,
+ * as `user_id` for `userId`, because a preprocess may rename it.
  */
-export function declaredNamesOf(schema: StandardSchema): NameTest | undefined {
-  if (!tests.has(schema)) {
-    const names = namesIn(schema);
-    tests.set(schema, names && ((name) => names.has(plainNameOf(name))));
+export function isUndeclared(schema: StandardSchema, names: readonly string[], name: string): boolean {
+  let definition = checkingPartOf(schema);
+  for (const step of names) {
+    const part = definition && partAt(definition, step);
+    definition = part && checkingPartOf(part);
   }
-  return tests.get(schema);
+  return (
+    definition?.type === "object" &&
+    definition.catchall === undefined &&
+    partAt(definition, name) === undefined
+  );
 }
 
-function namesIn(schema: StandardSchema): Set<string> | undefined {
-  const names = new Set<string>();
-  const parts = new Set<unknown>([schema]);
-  for (const part of parts) {
-    if (parts.size > partsMax) return undefined;
-    if (typeof part !== "object" || part === null) continue;
-    const own = part as { _zod?: { def: object }; _def?: object };
-    const definition = (own._zod?.def ?? own._def ?? own) as Record<string, unknown>;
-    const { shape, entries, getter } = Array.isArray(definition) ? ({} as typeof definition) : definition;
-    const fields: unknown = typeof shape === "function" ? shape() : (shape ?? entries);
-    for (const [name, field] of typeof fields === "object" ? Object.entries(fields ?? {}) : []) {
-      names.add(plainNameOf(name));
-      parts.add(field);
-    }
-    if (typeof getter === "function") parts.add(getter());
-    for (const [key, inner] of Object.entries(definition))
-      if (typeof inner === "object" && inner !== fields && !key.startsWith("~")) parts.add(inner);
-  }
-  return names;
+function partAt(definition: Definition, name: string): object | undefined {
+  const { type, shape, entries, element, item, valueType, value } = definition;
+  if (type === "array") return element ?? item;
+  if (type === "record") return valueType ?? value;
+  const fields = (type === "object" && (shape ?? entries)) || {};
+  const own = Object.hasOwn(fields, name)
+    ? name
+    : Object.keys(fields).find((each) => spellingOf(each) === spellingOf(name));
+  return own === undefined ? undefined : fields[own];
 }
 
-function plainNameOf(name: string): string {
+/** Returns the first step that checks the value, without its wrappers. Undefined if all steps accept any value. */
+function checkingPartOf(schema: object): Definition | undefined {
+  const definition = (schema as { _zod?: { def: Definition } })._zod?.def ?? (schema as Definition);
+  const { type = "", pipe, innerType, wrapped } = definition;
+  const steps = type === "pipe" ? [definition.in!, definition.out!] : stepsOf(pipe);
+  if (steps !== undefined) return steps.values().map(checkingPartOf).find(Boolean);
+  const inner = innerType ?? wrapped;
+  if (inner !== undefined) return checkingPartOf(inner);
+  return ["transform", "unknown", "any"].includes(type) ? undefined : definition;
+}
+
+/** In other libraries, `pipe` is a method. */
+function stepsOf(pipe: unknown): Definition[] | undefined {
+  return Array.isArray(pipe) ? pipe.filter(({ kind }: Definition) => kind === "schema") : undefined;
+}
+
+function spellingOf(name: string): string {
   return name.replace(/[-_ ]/g, "").toLowerCase();
 }

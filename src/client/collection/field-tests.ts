@@ -57,6 +57,10 @@ export function pathOf(parent: string | undefined, name: string): string {
   return (parent ?? "") + JSON.stringify(name);
 }
 
+export function namesOfPath(path: string): string[] {
+  return Array.from(path.matchAll(/"(?:[^"\\]|\\.)*"/g), ([name]) => JSON.parse(name));
+}
+
 export function testsFor(json: string): number {
   return Math.max(testsMin, testedBytesMax / json.length);
 }

@@ -1,9 +1,9 @@
 /** Finds the fields that a schema reads, by giving it a value whose fields are getters. */
 
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import { declaredNamesOf } from "./declared-names.ts";
-import { ignoredFields, pathOf, testsFor, type ValueField, valueFieldsOf } from "./field-tests.ts";
-import { canonicalTextOf, outputFor, readsAs } from "./output-json.ts";
+import { isUndeclared } from "./declared-names.ts";
+import { ignoredFields, namesOfPath, pathOf, type ValueField, valueFieldsOf } from "./field-tests.ts";
+import { canonicalTextOf, outputFor } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
 
 /** No schema declares these fields, so code that reads them is enumerating the object. */
@@ -23,61 +23,37 @@ export function placesReadBy(schema: StandardSchema, json: string): ReadonlySet<
   return read;
 }
 
-/** Returns those of `fields` that the schema only copies, before it validates the copy. */
+/** Returns those of `fields` that a preprocess only copies, for an object that does not declare them. */
 function onlyCopied(schema: StandardSchema, json: string, fields: ValueField[]): ValueField[] {
-  if (fields.length === 0) return fields;
+  const undeclared = fields.filter(({ holder, name }) => isUndeclared(schema, namesOfPath(holder), name));
+  if (undeclared.length === 0) return undeclared;
   const value: Json = JSON.parse(json);
-  const { enumerated, named } = readsOf(schema, value);
-  const copied = fields.filter(
-    ({ holder, name, place }) => enumerated.get(holder)?.has(name) && !named.has(place),
+  const [named, added] = [placesReadByName(schema, value), addedValues(value, outputFor(schema, json))];
+  // The output may have a value under another name. `ignoredFields` tests both values of a boolean.
+  return undeclared.filter(
+    ({ place, value: content }) =>
+      !named.has(place) && (typeof content === "boolean" || !added.has(canonicalTextOf(content))),
   );
-  const mayBeDeclared = copied.length === 0 ? undefined : declaredNamesOf(schema);
-  if (mayBeDeclared === undefined) return [];
-  const added = addedValues(value, outputFor(schema, json));
-  // A loose object also enumerates, but only the fields that it does not declare, and it keeps them.
-  const stripsCopy = (holder: string): boolean =>
-    enumerated.get(holder)!.values().some(mayBeDeclared) &&
-    readsAs(schema, JSON.stringify(marked(value, holder)), json);
-  const strips = new Map<string | undefined, boolean>();
-  let testsLeft = testsFor(json);
-  return copied.filter(({ name, value: content, holder, parent }) => {
-    if (mayBeDeclared(name)) return false;
-    // The output may have it under another name. `ignoredFields` tests both values of a boolean.
-    if (typeof content !== "boolean" && added.has(canonicalTextOf(content))) return false;
-    if (!strips.has(parent?.path) && testsLeft-- > 0) strips.set(parent?.path, stripsCopy(holder));
-    return strips.get(parent?.path) === true;
-  });
 }
 
-/** Returns the names that the schema enumerates, by their object, and the places that it reads by name. */
-function readsOf(
-  schema: StandardSchema,
-  value: Json,
-): { enumerated: Map<string, Set<string>>; named: Set<string> } {
-  const enumerated = new Map<string, Set<string>>();
+/** Leaves out the reads that are part of an enumeration. */
+function placesReadByName(schema: StandardSchema, value: Json): Set<string> {
   const named = new Set<string>();
   const enumerating = new Set<string>();
   const onRead = (holder: string, name: string): void => {
     if (name === firstMark) enumerating.add(holder);
     else if (name === lastMark) enumerating.delete(holder);
     else if (!enumerating.has(holder)) named.add(pathOf(holder, name));
-    else enumerated.set(holder, (enumerated.get(holder) ?? new Set<string>()).add(name));
   };
   resultOf(schema, watched(marked(value), onRead));
-  return { enumerated, named };
+  return named;
 }
 
-/** Returns a copy in which each object, or only the one at the place `only`, begins and ends with a mark. */
-function marked(value: Json, only?: string, place = ""): Json {
+function marked(value: Json): Json {
   if (!isContainer(value)) return value;
-  if (Array.isArray(value)) return value.map((item, at) => marked(item, only, pathOf(place, `${at}`)));
-  const entries = Object.entries(value).map(([name, part]) => [
-    name,
-    marked(part, only, pathOf(place, name)),
-  ]);
-  return Object.fromEntries(
-    (only ?? place) === place ? [[firstMark, ""], ...entries, [lastMark, ""]] : entries,
-  );
+  if (Array.isArray(value)) return value.map(marked);
+  const entries = Object.entries(value).map(([name, part]) => [name, marked(part)]);
+  return Object.fromEntries([[firstMark, ""], ...entries, [lastMark, ""]]);
 }
 
 /** Returns the texts of the values that the output has under names that the input lacks. */

@@ -29,11 +29,12 @@ export function strippedFieldsOf(schema: StandardSchema, json: string): Pick<Val
   return strippedFields(schema, json, () => true);
 }
 
-/** Returns the names and values of the fields that the schema hides. Without a schema, those are all fields. */
-export function unknownFieldsOf(schema: StandardSchema | undefined, json: string): string[] {
-  return valueFieldsOf(schema, json)
-    .filter(({ isHidden }) => isHidden)
-    .map(contentOf);
+/** Returns the names and values of the fields that the schema strips, and of their parts. */
+export function unknownFieldsOf(schema: StandardSchema, json: string): string[] {
+  const stripped = new Set(strippedFieldsOf(schema, json).map(({ place }) => place));
+  const isUnknown = (field: ValueField | undefined): boolean =>
+    field !== undefined && (stripped.has(field.place) || isUnknown(field.parent));
+  return valueFieldsOf(undefined, json).filter(isUnknown).map(contentOf);
 }
 
 function contentOf({ name, value }: ValueField): string {

@@ -28,12 +28,10 @@ export class SeenKeys {
   readonly #roundedNumbers = new Set<number>();
   /** The values that have not been searched for rounded numbers yet. */
   #unsearched: Bytes[] = [];
-  /** The fields of typed values that their schemas do not know. */
+  /** The fields that the function has got, although their schemas do not know them. */
   readonly #fields = new Set<string>();
-  /** The fields that the function has got without a schema, with their keys. */
-  readonly #untypedFields = new Map<string, Bytes[]>();
   /** The values that have not been searched for such fields yet. */
-  #unlisted: [ScannedRecord, StandardSchema | undefined][] = [];
+  #unlisted: [Bytes, StandardSchema][] = [];
   #valueBytes = 0;
 
   find(key: Bytes): SeenKey | undefined {
@@ -51,11 +49,11 @@ export class SeenKeys {
     seen.written = record.value;
     if (seenPart !== "value") {
       seen.hasSeenOutput = true;
+      this.#unlisted.push([record.value, seenPart]);
       this.outputs.add({ key: record.key, schema: seenPart, value: record.value });
     }
     this.#valueBytes += record.value.length;
     this.#unsearched.push(record.value);
-    this.#unlisted.push([record, seenPart === "value" ? undefined : seenPart]);
   }
 
   /** Notes the lifetime of a stored key whose value the function has not got, such as a counter before its additions. */
@@ -76,20 +74,15 @@ export class SeenKeys {
   }
 
   /**
-   * Whether the function has got this field from a schema that does not know it, or without a schema from a key below
-   * `prefix`. Any other key may hold another kind of value, such as a form with a password.
+   * Whether the function has got this field from a schema that does not know it. A value without a schema does not count,
+   * because it may be of any kind, such as a form with a password.
    */
-  hasField(field: string, prefix: Bytes): boolean {
-    for (const [{ key, value }, schema] of this.#unlisted.splice(0)) {
+  hasField(field: string): boolean {
+    for (const [value, schema] of this.#unlisted.splice(0)) {
       const json = storedJsonOf(value);
-      for (const each of json === undefined ? [] : unknownFieldsOf(schema, json))
-        if (schema !== undefined) this.#fields.add(each);
-        else if (this.#untypedFields.get(each)?.push(key) === undefined) this.#untypedFields.set(each, [key]);
+      if (json !== undefined) for (const each of unknownFieldsOf(schema, json)) this.#fields.add(each);
     }
-    return (
-      this.#fields.has(field) ||
-      (this.#untypedFields.get(field) ?? []).some((key) => equalBytes(key.subarray(0, prefix.length), prefix))
-    );
+    return this.#fields.has(field);
   }
 
   #entryOf(key: Bytes): SeenKey {

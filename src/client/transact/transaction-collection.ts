@@ -30,7 +30,6 @@ import { TransactionScan } from "./transaction-scan.ts";
 export class TransactionCollection<Value = unknown, Input = Value> {
   readonly #keys: TransactionKeys<CollectionKey>;
   readonly #codec: CollectionCodec<Value, Input>;
-  readonly #prefix: Bytes;
 
   /** @internal */
   constructor(attempt: TransactAttempt, prefix: Bytes, codec: CollectionCodec<Value, Input>) {
@@ -41,7 +40,6 @@ export class TransactionCollection<Value = unknown, Input = Value> {
       codec.schema ?? "value",
     );
     this.#codec = codec;
-    this.#prefix = prefix;
   }
 
   /** Returns the value of a key, or undefined when the key does not exist. */
@@ -99,7 +97,7 @@ export class TransactionCollection<Value = unknown, Input = Value> {
     const own = keyTextOf(key);
     const nextJson = this.#codec.onJson<undefined>("modify", own, next, (json) => ({
       roundedNumbers: this.#keys.roundedNumbersFor(json),
-      hasReadField: (field) => this.#keys.attempt.seen.hasField(field, this.#prefix),
+      hasReadField: (field) => this.#keys.attempt.seen.hasField(field),
     }));
     const record = await this.#keys.modify(own, nextJson, options);
     return record && this.#codec.entry("modify", record);

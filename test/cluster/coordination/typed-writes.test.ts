@@ -650,8 +650,40 @@ test.each([
   })(),
 );
 
+test.each([
+  z.record(z.string(), z.unknown()),
+  z.looseObject({}),
+  z.unknown().transform((value) => ({ ...value })),
+])(
+  "a hidden payload is stored whole, also if it has a name that the schema declares elsewhere: %#",
+  (payload) =>
+    onStage(async ({ client }) => {
+      const event = { id: "e", payload: { id: "charge", amount: 5 } };
+      await client
+        .collection(
+          "e/",
+          z.object({ id: z.string(), payload }).transform(({ id }) => id),
+        )
+        .put("1", event);
+      expect(await client.getJson("e/1")).toEqual(event);
+    })(),
+);
+
 test(
-  "modify stores no field of an untyped value, unless that is a value of the same collection",
+  "modify stores no field that another collection declares and hides",
+  onStage(async ({ client }) => {
+    const Login = z.object({ nick: z.string(), password: z.string() }).transform(({ nick }) => ({ nick }));
+    const [logins, form] = [client.collection("l/", Login), { nick: "al", password: "p" }];
+    await client.transact(async (tx) => {
+      await tx.collection(logins).modify("1", () => form);
+      await tx.collection(client.collection("u/", z.object({ nick: z.string() }))).modify("1", () => form);
+    });
+    expect([await client.getJson("l/1"), await client.getJson("u/1")]).toEqual([form, { nick: "al" }]);
+  }),
+);
+
+test(
+  "modify stores no stripped field of a value that was read without a schema",
   onStage(async ({ client }) => {
     const users = client.collection("u/", z.object({ nick: z.string() }));
     for (const key of ["signup/1", "u/old"]) await client.putJson(key, { nick: "al", [key]: "hidden" });
@@ -659,7 +691,7 @@ test(
       const [form, old] = [await tx.getJson("signup/1"), await tx.getJson("u/old")];
       await tx.collection(users).modify("new", () => ({ ...form, ...old }));
     });
-    expect(await client.getJson("u/new")).toEqual({ nick: "al", "u/old": "hidden" });
+    expect(await client.getJson("u/new")).toEqual({ nick: "al" });
   }),
 );
 

@@ -178,3 +178,15 @@ test(
     expect(await client.get("a/1")).toBe('{"id":1,"is_admin":false}');
   }),
 );
+
+test(
+  "a field that a preprocess of Valibot only copies goes, and one that ArkType hides stays",
+  onStage(async ({ client }) => {
+    const body = { nick: "al", password: "p" };
+    const copy = v.transform((value) => ({ ...value }));
+    await client.collection("v/", v.pipe(v.unknown(), copy, v.object({ nick: v.string() }))).put("1", body);
+    const hiding = type({ nick: "string", password: "string" }).pipe(({ nick }) => ({ nick }));
+    await client.collection("a/", hiding).put("1", body);
+    expect([await client.getJson("v/1"), await client.getJson("a/1")]).toEqual([{ nick: "al" }, body]);
+  }),
+);
