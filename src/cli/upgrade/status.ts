@@ -85,7 +85,7 @@ export function progressOf({ state, level, targetLevel, levelMax, members }: Upg
 function rollbackOf(status: UpgradeStatus, nowMs: number): string {
   const { state, level, rollbackTo, finalizesInMs } = status;
   if (rollbackTo === undefined)
-    return `only through a backup, if it is to a release that lacks level ${level}; see "kvraft help snapshot restore"`;
+    return `only through a backup, if it is to a release that lacks level ${level}; that release must save and restore it`;
   const possible = `possible to ${rollbackTo}`;
   if (state === "current" || (state === "waiting" && !endsRollback(status)))
     return `${possible}, with no deadline`;

@@ -60,6 +60,9 @@ try {
   cluster.restart(0);
   await client.delete("key5");
   await incrementOnce(client, "logged");
+  await incrementOnce(client, "greeting").catch(() => {});
+  await client.users.add("carla", "the older password");
+  await client.users.rotatePassword("carla", "the newer password");
   await fetch(`${cluster.etcdUrls[0]}/v3/kv/put`, {
     method: "POST",
     body: JSON.stringify({ key: btoa("tagged") }),

@@ -104,6 +104,20 @@ for (const version of releasesFrom("0.16.0"))
     expect(await server.stop()).toBe(0);
   });
 
+for (const version of releasesFrom("0.17.0"))
+  test(`a data directory of version ${version} keeps what level 10 adds`, async () => {
+    const [directory, port] = [temporaryDirectory(), freePorts(1)[0]!];
+    copyReleaseData(version, "folder", join(directory, "old"));
+    const server = serverWith(directory, port, join(directory, "old"));
+    server.start();
+    const login = { user: "carla", password: "the newer password" };
+    await using client = makeKVClient(`127.0.0.1:${port}`, { timeoutMs: 20_000, ...login });
+    await client.put("greeting", "1");
+    await expect(incrementOnce(client, "greeting")).rejects.toMatchObject({ code: "ErrNotNumber" });
+    expect((await client.status())[0].level).toBeGreaterThanOrEqual(10);
+    expect(await server.stop()).toBe(0);
+  });
+
 for (const version of releasesFrom("0.9.0"))
   test(`a standby of version ${version} goes on following its source, and is promoted`, async () => {
     const [directory, ports] = [temporaryDirectory(), freePorts(2)];
