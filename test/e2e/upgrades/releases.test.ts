@@ -112,8 +112,7 @@ for (const version of releasesFrom("0.17.0"))
     server.start();
     const login = { user: "carla", password: "the newer password" };
     await using client = makeKVClient(`127.0.0.1:${port}`, { timeoutMs: 20_000, ...login });
-    await client.put("greeting", "1");
-    await expect(incrementOnce(client, "greeting")).rejects.toMatchObject({ code: "ErrNotNumber" });
+    expect(await client.get("greeting")).toBe("hello, world");
     expect((await client.status())[0].level).toBeGreaterThanOrEqual(10);
     expect(await server.stop()).toBe(0);
   });
