@@ -11,20 +11,28 @@ export function isTypedByHand(): boolean {
   return ids?.group === process.pid && ids.session !== process.pid;
 }
 
-/** Whether a script or another program runs this command as a part of its process group. False where /proc is missing. */
+/**
+ * Whether a script or another program runs this command as a part of its process group. A `sudo` that leads the group was
+ * itself typed into a shell. False where /proc is missing.
+ */
 export function isRunByScript(): boolean {
-  return (processIds()?.group ?? process.pid) !== process.pid;
+  const ids = processIds();
+  if (ids === undefined || ids.group === process.pid) return false;
+  return ids.group !== process.ppid || processIds(process.ppid)?.name !== "sudo";
 }
 
-function processIds(): { readonly group: number; readonly session: number } | undefined {
+function processIds(
+  pid: number | "self" = "self",
+): { readonly name: string; readonly group: number; readonly session: number } | undefined {
   try {
     // proc_pid_stat(5): the name in parentheses is followed by the state, the parent, the group and the session.
-    const stat = nodeFs().readFileSync("/proc/self/stat", "latin1");
+    const stat = nodeFs().readFileSync(`/proc/${pid}/stat`, "latin1");
+    const end = stat.lastIndexOf(")");
     const [, , group, session] = stat
-      .slice(stat.lastIndexOf(")") + 2)
+      .slice(end + 2)
       .split(" ")
       .map(Number);
-    return { group: group!, session: session! };
+    return { name: stat.slice(stat.indexOf("(") + 1, end), group: group!, session: session! };
   } catch {
     return undefined;
   }

@@ -5,7 +5,7 @@ export function namingBackups<Result>(work: Promise<Result>): Promise<Result> {
   return work.catch((error: unknown) => {
     if (hasCode(error, "ErrCompacted"))
       (error as Error).message +=
-        "; kvraft rollback --prefix P --backup SOURCE --to POINT takes older keys from a backup";
+        "; kvraft rollback --prefix P --backup SOURCE --to POINT takes older keys from a backup, whoever changed them";
     throw error;
   });
 }

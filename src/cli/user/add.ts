@@ -106,9 +106,13 @@ async function addOwnRole(
         equalBytes(permission.prefix, toUtf8(prefix)) &&
         access.includes(permission.access),
     ) !== false;
-  if (!isOwn || all.some((user) => user.roles.includes(name)))
+  if (all.some((user) => user.roles.includes(name)))
     throw refuse(
       "a role of this name is in use; choose another name, or leave out --prefix and grant a role",
+    );
+  if (!isOwn)
+    throw refuse(
+      'a role of this name has other permissions, and no users; choose another name, or use "role delete"',
     );
   if (role === undefined) await roles.add(name);
   await roles.grant(name, access, { prefix });

@@ -34,5 +34,6 @@ async function checkAuthor(
   for await (const { user } of client.changes({ ...changes, since: 0, maxKeys: 0 }))
     if (user === author) return;
   const text = `Cannot roll back: the history of these keys has no change by ${JSON.stringify(author)}`;
-  throw new KVError("done", "ErrUsers", printableQuote(`${text}; kvraft history --long shows the authors`));
+  const advice = "kvraft history --long shows the authors, and a deleted user as id:N";
+  throw new KVError("done", "ErrUsers", printableQuote(`${text}; ${advice}`));
 }

@@ -1,6 +1,7 @@
 // Goal: an operator's usual jobs take one command each, and obey the user's permissions.
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
 import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
@@ -168,7 +169,21 @@ test("at a terminal, --finish names who would be locked out and asks, but not in
   // The operator's own login is a use of the older password from here on.
   await admin("user rotate operator --finish");
   await admin("user rotate operator");
-  const script = Bun.spawn(["sh", "-c", '"$0" user rotate operator --finish; exit $?', binary], {
+  const forking = ["-c", '"$0" user rotate operator --finish; exit $?', binary];
+  // Without its option use_pty, sudo forks the command as this shell does.
+  const sudo = join(cluster.directory, "sudo");
+  symlinkSync("/bin/sh", sudo);
+  let shown = "";
+  const typed = Bun.spawn([sudo, ...forking], {
+    env: cleanEnvironment(env),
+    terminal: { data: (_, bytes) => (shown += Buffer.from(bytes)) },
+  });
+  await until("the question", () => shown.includes("[y/N] "));
+  typed.terminal.write("n\r");
+  expect(await typed.exited).toBe(1);
+  typed.terminal.close();
+
+  const script = Bun.spawn(["sh", ...forking], {
     env: cleanEnvironment(env),
     terminal: { data: () => {} },
     timeout: 30_000,
