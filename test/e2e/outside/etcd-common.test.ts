@@ -61,10 +61,13 @@ test("etcd's tests/common pass", async () => {
   // The tests have fixed ports, and one that fails may leave its servers running.
   for (const name of names) {
     const command = [common, `-bin-dir=${bin}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=15m"];
-    const { stdout, stderr, status } = await run(canIsolate ? isolated(command) : command, {
-      cwd,
-      env: { E2E_TEST_MINIMAL: "1" },
-    });
+    const attempt = () =>
+      run(canIsolate ? isolated(command) : command, { cwd, env: { E2E_TEST_MINIMAL: "1" } });
+    let result = await attempt();
+    // On a busy machine, etcd can take a goroutine that is still starting for a leak, and skip the test before it begins.
+    for (let left = 3; left > 0 && /leaked goroutine\w* BEFORE test/.test(result.stdout); left--)
+      result = await attempt();
+    const { stdout, stderr, status } = result;
     console.log(stdout.match(/^--- .*/m)?.[0] ?? `--- no result: ${name}`);
     if (stdout.includes(`--- PASS: ${name} `)) passedCount++;
     // etcd skips some of its tests for every server.
