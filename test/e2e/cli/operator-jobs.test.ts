@@ -85,7 +85,7 @@ test("a colleague who may only read sees who holds the locks of a prefix", async
 
 test("--read-only takes over no role that may write", async () => {
   for (const line of ["role add left", "role grant left readwrite --prefix d/"]) await admin(line);
-  expect((await admin("user add left --prefix d/ --read-only --url")).stderr).toContain("is in use");
+  expect((await admin("user add left --prefix d/ --read-only --url")).stderr).toContain("role delete");
   expect((await admin("user add left --read-only --url")).code).toBe(2);
 });
 

@@ -83,8 +83,8 @@ test("watches count on every port, and top names who has the most", async () => 
   await using cluster = new Cluster({ nodes: 1, etcd: {} });
   const [url] = await startWithHttp(cluster);
   using etcd = etcd3Of(cluster);
-  const stop = new AbortController();
-  await fetch(`${url}/v1/watch?key=a`, { signal: stop.signal });
+  // The collection of a response closes its connection, so the test holds it to its end.
+  const response = await fetch(`${url}/v1/watch?key=a`);
   const client = cluster.client();
   for (const key of "ab") await client.watch({ key }).started;
   const watchers = await Promise.all([..."abc"].map((key) => etcd.watch().key(key).create()));
@@ -95,7 +95,7 @@ test("watches count on every port, and top names who has the most", async () => 
     "native 2",
     "http 1",
   ]);
-  stop.abort();
+  await response.body.cancel();
   await Promise.all(watchers.map((watcher) => watcher.cancel()));
 });
 
