@@ -18,7 +18,8 @@ const commandCount = 60;
 async function startEtcd() {
   const [program, cluster] = [await goProgram("etcdctl"), await startSecureEtcd()];
   const { urls, pids, ca, user, password } = cluster;
-  const leader = urls[(await logInAtGateway(cluster)).leader];
+  // Node.js refuses an IP address as the name of a TLS server.
+  const leader = urls[(await logInAtGateway(cluster)).leader].replace("127.0.0.1", "localhost");
   const variables = { ETCDCTL_ENDPOINTS: leader, ETCDCTL_CACERT: ca, ETCDCTL_USER: `${user}:${password}` };
   return { name: "etcd", pids, program, variables, ...startClient("etcd", JSON.stringify(variables)) };
 }

@@ -33,7 +33,7 @@ export async function startSecureEtcd(): Promise<SecureCluster> {
     await goProgram("etcdctl"),
     temporaryDirectory(),
   ];
-  const { ca, cert, key } = await (await TestCa.make(directory)).server();
+  const { ca, cert, key } = await (await TestCa.make(directory)).server(["127.0.0.1", "localhost"]);
   const all = freePorts(6).map((port) => `https://127.0.0.1:${port}`);
   const [urls, peerUrls] = [all.slice(0, 3), all.slice(3)];
   const start = () =>
