@@ -75,10 +75,12 @@ export async function saveStopped(path: string, node: StoppedState, options: Sav
   const writer = new BackupWriter(path, options.keepsLastEvents);
   try {
     let done = 0;
+    // This estimate visits each table.
+    const total = node.bytes;
     for (const row of node.rows()) {
       writer.add(row);
       done += row.key.length + row.value.length;
-      progress({ done: Math.min(done, node.bytes), total: node.bytes });
+      progress({ done: Math.min(done, total), total });
     }
     const { clusterId, index, term } = node;
     return writer.finish({ clusterId, index, term, createdAt, version });
