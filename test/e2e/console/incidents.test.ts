@@ -138,6 +138,21 @@ test("a slow disk on a follower is named", async () => {
   }
 });
 
+test("a key with conflicts is named, although other keys have more requests", async () => {
+  await using _ = load(6, 100, (count) =>
+    count % 3 === 0 ? client.compareAndSet("stock/tea", "never", "1") : client.get("stock/coffee"),
+  );
+  await prints(["top", "--by", "key"], /CONFLICTS\/S {2}KEY\n.* [1-9]\d {2}stock\/tea\n/);
+  await page?.goto(`${urls[0]}/#activity`);
+  await firstOf("Load by key", "stock/tea")?.waitFor();
+  await page
+    ?.locator('[aria-label="Load by key"] tbody tr:first-child [data-column="Conflicts/s"]', {
+      hasText: /^[1-9]\d/,
+    })
+    .waitFor();
+});
+
+// This incident comes last, because a full quota may refuse the writes of the others.
 test("a prefix that fills the quota is named by the command that the refusal points to", async () => {
   for (let count = 0; count < 10; count++) await client.put("config/catalog", "v".repeat(100_000));
   await client.put(`odd/<b>\x1b[2J${"long".repeat(200)}`, "v".repeat(400_000));
@@ -160,20 +175,6 @@ test("a prefix that fills the quota is named by the command that the refusal poi
     await page?.locator(".treemap a:first-child", { hasText: name }).click();
   await page?.locator(".treemap [data-kind=key]").first().click();
   await page?.waitForURL(/#keys\?key=uploads%2Fvideos%2F\d+$/);
-});
-
-test("a key with conflicts is named, although other keys have more requests", async () => {
-  await using _ = load(6, 100, (count) =>
-    count % 3 === 0 ? client.compareAndSet("stock/tea", "never", "1") : client.get("stock/coffee"),
-  );
-  await prints(["top", "--by", "key"], /CONFLICTS\/S {2}KEY\n.* [1-9]\d {2}stock\/tea\n/);
-  await page?.goto(`${urls[0]}/#activity`);
-  await firstOf("Load by key", "stock/tea")?.waitFor();
-  await page
-    ?.locator('[aria-label="Load by key"] tbody tr:first-child [data-column="Conflicts/s"]', {
-      hasText: /^[1-9]\d/,
-    })
-    .waitFor();
 });
 
 test.skipIf(chromiumPath === null)(
