@@ -1,3 +1,4 @@
+import copy
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from datetime import UTC, datetime, timedelta
 from itertools import islice
@@ -83,6 +84,15 @@ def test_concurrent_modifications_lose_nothing_and_keep_the_lifetime(db):
     assert (record.json(), record.expires is None) == (40, False)
     with pytest.raises(TypeError, match="returned None"):
         db.modify_json("shop/new", lambda items: items.append(2))
+
+
+def test_modify_json_keeps_the_digits_of_the_numbers_that_it_does_not_change(db):
+    stored = (
+        '{"é\\"":[0.12345678901234567890123,1.10,1e400],"id":12345678901234567890,"price":2.50,"tags":[]}'
+    )
+    db.put("shop/o", stored)
+    db.modify_json("shop/o", lambda order: copy.deepcopy(order) | {"price": order["price"] * 2})
+    assert db.get_text("shop/o") == stored.replace("2.50", "5.0")
 
 
 def test_a_watch_yields_each_change_until_it_is_closed(db):

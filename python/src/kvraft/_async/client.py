@@ -7,6 +7,7 @@ from typing import Any, Self
 from urllib.parse import parse_qsl
 
 from .. import _statements as statements
+from .._digits import dump_with_digits, load_with_digits
 from .._errors import Conflict, Error, LockLost
 from .._http import Response, now
 from .._records import Record, TxnResult, field_bytes, record_of, record_of_headers, result_of
@@ -273,10 +274,10 @@ class Client:
         initial = json_bytes(default)
 
         def changed(value: bytes | None) -> bytes:
-            result = change(json.loads(initial if value is None else value))
+            result = change(load_with_digits(initial if value is None else value))
             if result is None:
                 raise TypeError("Cannot modify the key: the function has returned None; return the new value")
-            return json_bytes(result)
+            return dump_with_digits(result)
 
         return json.loads(await self.modify(key, changed))
 
