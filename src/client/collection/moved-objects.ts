@@ -163,18 +163,21 @@ function mayHaveMoved(from: Part, to: Part): boolean {
       keptCount++;
   }
   if (isRemoved && isNew) return taken.length > 0 || shapeOf(from.output) === shapeOf(to.given);
-  // A new key with some old values of another is a copy, as in a history, unless it has all and the other keeps none.
-  if (isNew && to.place === "")
-    return (
-      taken.length > 1 &&
-      taken.length === from.before.size &&
-      taken.every((path) => from.after.get(path) !== from.before.get(path))
-    );
   const isString = (path: string): boolean => to.after.get(path)!.startsWith('"');
+  const moved = taken.filter((path) => from.after.get(path) !== from.before.get(path));
+  // A new key with the old values of another is a copy, as in a history, unless the other gets a different object. That
+  // keeps no value, or would inherit unknown fields although half of the values have changed, and not only numbers.
+  if (isNew && to.place === "") {
+    if (taken.length < 2 || taken.length < from.before.size) return false;
+    const hasUnknown = [...leavesOf(from.stored).keys()].some((path) => !from.before.has(path));
+    return (
+      moved.length === taken.length ||
+      (hasUnknown && 2 * moved.length >= taken.length && moved.some(isString))
+    );
+  }
   if (from.given === from.output)
     return !isNew && (isSameJson(from.output, to.given) || taken.filter(isString).length > keptCount);
   if (to.isRenamed && to.place === "") return false;
-  const moved = taken.filter((path) => from.after.get(path) !== from.before.get(path));
   if (
     moved.some(
       (path) => isString(path) && to.before.has(path) && from.after.get(path) === to.before.get(path),

@@ -700,6 +700,7 @@ const nextJob = { id: "second", tries: 0 };
 test.each([
   (_, jobs) => jobs.modify("current", () => nextJob),
   (_, jobs) => jobs.put("current", nextJob),
+  (_, jobs) => jobs.put("current", { ...nextJob, tries: 1 }),
   (tx) => tx.putJson("j/current", null),
   (tx) => tx.put("j/current", ""),
 ])("a copy is refused as a move if its source then loses the unknown fields: %#", (overwrite) =>
