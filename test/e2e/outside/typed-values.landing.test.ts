@@ -15,8 +15,8 @@ const packages = ["zod@4.7.4", "valibot@1.6.0", "arktype@3.0.7"];
 const installed = await installOnce(`npm-schemas-${Bun.hash(packages.join()).toString(36)}`, (directory) =>
   runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, ...packages),
 );
-const [{ z }, v, { type }] = await Promise.all(
-  ["zod", "valibot", "arktype"].map((name) => import(Bun.resolveSync(name, installed))),
+const [{ z }, { z: z3 }, v, { type }] = await Promise.all(
+  ["zod", "zod/v3", "valibot", "arktype"].map((name) => import(Bun.resolveSync(name, installed))),
 );
 const sources = temporaryDirectory();
 await Bun.$`git -C ${root} archive ${commitOf(previousRelease)} src package.json | tar -C ${sources} -x`;
@@ -179,14 +179,112 @@ test(
   }),
 );
 
+const copy = (value) => ({ ...value });
+const unwrap = (value) => ({ ...value.data });
+const nickOnly = ({ nick }) => ({ nick });
+const zodForms = (z) => ({
+  object: (shape) => z.object({ nick: z.string(), ...shape }),
+  any: z.unknown(),
+  number: z.number(),
+  record: (part) => z.record(z.string(), part),
+  loose: z.object({ nick: z.string() }).passthrough(),
+  behind: (change, schema) => z.preprocess(change, schema),
+  between: (first, change, last) => first.transform(change).pipe(last),
+  map: (schema, change) => schema.transform(change),
+  or: (one, other) => z.union([one, other, z.null(), z.array(one)]),
+  lazy: (schema) => z.lazy(() => schema),
+  array: z.array,
+  tuple: (schema) => z.tuple([schema]),
+});
+const forms = {
+  zod: zodForms(z),
+  zod3: zodForms(z3),
+  valibot: {
+    object: (shape) => v.object({ nick: v.string(), ...shape }),
+    any: v.unknown(),
+    number: v.number(),
+    record: (part) => v.record(v.string(), part),
+    loose: v.looseObject({ nick: v.string() }),
+    behind: (change, schema) => v.pipe(v.unknown(), v.transform(change), schema),
+    between: (first, change, last) => v.pipe(first, v.transform(change), last),
+    map: (schema, change) => v.pipe(schema, v.transform(change)),
+    or: (one, other) => v.union([one, other, v.null(), v.array(one)]),
+    lazy: (schema) => v.lazy(() => schema),
+    array: v.array,
+    tuple: (schema) => v.tuple([schema]),
+  },
+  arktype: {
+    object: (shape) => type({ nick: "string", ...shape, "+": "delete" }),
+    any: type("unknown"),
+    number: type("number"),
+    record: (part) => type({ "[string]": part }),
+    loose: type({ nick: "string" }),
+    behind: (change, schema) => type("object").pipe(change, schema),
+    between: (first, change, last) => first.pipe(change, last),
+    map: (schema, change) => schema.pipe(change),
+    // ArkType refuses a union whose members overlap and strip different fields.
+    or: (one) => one.or("null"),
+    lazy: (schema) => type(() => schema),
+    array: (schema) => schema.array(),
+    tuple: (schema) => type([schema]),
+  },
+};
+
+test.each(Object.keys(forms))("a field that a preprocess only copies is not stored: %s", (library) =>
+  onStage(async ({ client }) => {
+    const { object, any, number, record, loose, behind, between, or, lazy, array, tuple } = forms[library];
+    const [user, other] = [object(), object({ team: number })];
+    const copied = behind(copy, user);
+    const cases = {
+      plain: [copied],
+      lazy: [behind(copy, lazy(user))],
+      inLazy: [lazy(copied)],
+      union: [behind(copy, or(user, other))],
+      inUnion: [or(copied, other)],
+      afterRecord: [between(record(any), copy, user)],
+      afterLoose: [between(loose, copy, user)],
+      moved: [behind(unwrap, user), (data) => ({ data })],
+      inArray: [array(copied), (item) => [item, item]],
+      inTuple: [tuple(copied), (item) => [item]],
+      inRecord: [record(copied), (a) => ({ a })],
+      inObject: [object({ boss: copied }), (boss) => ({ nick: "bo", boss })],
+    };
+    for (const [name, [schema, wrap = (value) => value]] of Object.entries(cases)) {
+      await client.collection("a/", schema).put(name, wrap({ nick: "al", password: "p" }));
+      expect(await client.getJson(`a/${name}`), name).toEqual(wrap({ nick: "al" }));
+    }
+  })(),
+);
+
+test.each(Object.keys(forms))("a copied field that the schema accepts and hides is stored: %s", (library) =>
+  onStage(async ({ client }) => {
+    const { object, any, number, record, loose, behind, between, map, or, lazy } = forms[library];
+    const [user, body] = [object(), { nick: "al", payload: { amount: 5 } }];
+    const [lenient, open] = [object({ payload: any }), object({ payload: record(any) })];
+    const cases = {
+      lenient: [behind(copy, lenient)],
+      lazy: [behind(copy, lazy(lenient))],
+      union: [behind(copy, or(lenient, user))],
+      loose: [behind(copy, loose)],
+      record: [behind(copy, record(any))],
+      open: [behind(copy, open)],
+      numbers: [behind(copy, object({ payload: record(number) }))],
+      beforePipe: [between(open, nickOnly, user)],
+      moved: [behind(unwrap, open), { data: body }],
+      movedLenient: [behind(unwrap, lenient), { data: body }],
+    };
+    for (const [name, [schema, value = body]] of Object.entries(cases)) {
+      await client.collection("a/", map(schema, nickOnly)).put(name, value);
+      expect(await client.getJson(`a/${name}`), name).toEqual(value);
+    }
+  })(),
+);
+
 test(
-  "a field that a preprocess of Valibot only copies goes, and one that ArkType hides stays",
+  "a field that ArkType declares and hides is stored",
   onStage(async ({ client }) => {
     const body = { nick: "al", password: "p" };
-    const copy = v.transform((value) => ({ ...value }));
-    await client.collection("v/", v.pipe(v.unknown(), copy, v.object({ nick: v.string() }))).put("1", body);
-    const hiding = type({ nick: "string", password: "string" }).pipe(({ nick }) => ({ nick }));
-    await client.collection("a/", hiding).put("1", body);
-    expect([await client.getJson("v/1"), await client.getJson("a/1")]).toEqual([{ nick: "al" }, body]);
+    await client.collection("a/", type({ nick: "string", password: "string" }).pipe(nickOnly)).put("1", body);
+    expect(await client.getJson("a/1")).toEqual(body);
   }),
 );
