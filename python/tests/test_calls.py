@@ -1,4 +1,5 @@
 import copy
+import statistics
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from datetime import UTC, datetime, timedelta
 from itertools import islice
@@ -91,8 +92,13 @@ def test_modify_json_keeps_the_digits_of_the_numbers_that_it_does_not_change(db)
         '{"é\\"":[0.12345678901234567890123,1.10,1e400],"id":12345678901234567890,"price":2.50,"tags":[]}'
     )
     db.put("shop/o", stored)
-    db.modify_json("shop/o", lambda order: copy.deepcopy(order) | {"price": order["price"] * 2})
-    assert db.get_text("shop/o") == stored.replace("2.50", "5.0")
+    db.modify_json(
+        "shop/o",
+        lambda order: (
+            copy.deepcopy(order) | {"price": order["price"] * 2, "mean": statistics.mean([order["price"]])}
+        ),
+    )
+    assert db.get_text("shop/o") == stored.replace("2.50", "5.0")[:-1] + ',"mean":2.5}'
 
 
 def test_a_watch_yields_each_change_until_it_is_closed(db):

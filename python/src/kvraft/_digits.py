@@ -7,9 +7,9 @@ from ._values import json_bytes
 
 
 class _StoredFloat(float):
-    """Arithmetic returns a plain float, so only an unchanged number has its text."""
+    """Only an unchanged number has its text. Arithmetic returns a plain float, or an instance without it."""
 
-    text: str
+    text = ""
 
 
 def _float_of(text: str) -> float:
@@ -24,7 +24,7 @@ def load_with_digits(stored: bytes) -> Any:
 
 def dump_with_digits(value: Any) -> bytes:
     """`json.dumps` has no hook for the text of a float."""
-    if isinstance(value, _StoredFloat):
+    if isinstance(value, _StoredFloat) and value.text:
         return value.text.encode()
     if isinstance(value, dict) and _has_digits(value):
         fields = (json_bytes({name: 0})[1:-2] + dump_with_digits(part) for name, part in value.items())
