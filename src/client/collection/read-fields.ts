@@ -1,7 +1,7 @@
 /** Finds the fields that a schema reads, by giving it a value whose fields are getters. */
 
 import { isContainer, type Json, partOf } from "../json-values.ts";
-import { isUndeclared } from "./declared-names.ts";
+import { DeclaredNames } from "./declared-names.ts";
 import { ignoredFields, namesOfPath, pathOf, type ValueField, valueFieldsOf } from "./field-tests.ts";
 import { canonicalTextOf, outputFor } from "./output-json.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
@@ -25,9 +25,11 @@ export function placesReadBy(schema: StandardSchema, json: string): ReadonlySet<
 
 /** Returns those of `fields` that a preprocess only copies, for an object that does not declare them. */
 function onlyCopied(schema: StandardSchema, json: string, fields: ValueField[]): ValueField[] {
-  const undeclared = fields.filter(({ holder, name }) => isUndeclared(schema, namesOfPath(holder), name));
-  if (undeclared.length === 0) return undeclared;
+  if (fields.length === 0) return fields;
   const value: Json = JSON.parse(json);
+  const declared = new DeclaredNames(schema, value);
+  const undeclared = fields.filter(({ holder, name }) => declared.lacks(namesOfPath(holder), name));
+  if (undeclared.length === 0) return undeclared;
   const [named, added] = [placesReadByName(schema, value), addedValues(value, outputFor(schema, json))];
   // The output may have a value under another name. `ignoredFields` tests both values of a boolean.
   return undeclared.filter(
@@ -36,14 +38,20 @@ function onlyCopied(schema: StandardSchema, json: string, fields: ValueField[]):
   );
 }
 
-/** Leaves out the reads that are part of an enumeration. */
+/** Leaves out the reads that are part of an enumeration. A read by name also counts for the objects around the field. */
 function placesReadByName(schema: StandardSchema, value: Json): Set<string> {
   const named = new Set<string>();
   const enumerating = new Set<string>();
   const onRead = (holder: string, name: string): void => {
     if (name === firstMark) enumerating.add(holder);
     else if (name === lastMark) enumerating.delete(holder);
-    else if (!enumerating.has(holder)) named.add(pathOf(holder, name));
+    else if (!enumerating.has(holder)) {
+      let place = "";
+      for (const step of [...namesOfPath(holder), name]) {
+        place = pathOf(place, step);
+        named.add(place);
+      }
+    }
   };
   resultOf(schema, watched(marked(value), onRead));
   return named;

@@ -1,15 +1,23 @@
 /** Reads the definition of a schema of Zod, Valibot or ArkType, one level at a time. No standard describes these definitions. */
 
+/** A schema, the function of a transform, or a node of ArkType. */
+export type Part = object | string;
+
 export type Outline =
   /** `any` accepts each value, `scalar` has no fields, and `opaque` may declare any field. */
   | { readonly kind: "any" | "scalar" | "opaque" }
-  /** Without `rest`, the object strips the fields that it does not name. */
-  | { readonly kind: "object"; readonly fields: ReadonlyMap<string, Part>; readonly rest: Part | undefined }
+  /** The words of its source text, except those that it deletes. */
+  | { readonly kind: "transform"; readonly words: ReadonlySet<string> }
+  | ObjectOutline
   /** The parts are the items of an array, the steps of a pipe, or the members of a union or an intersection. */
   | { readonly kind: "array" | "pipe" | "union"; readonly parts: readonly Part[] };
 
-/** A function, because a recursive schema has no end. */
-export type Part = () => Outline;
+export interface ObjectOutline {
+  readonly kind: "object";
+  readonly fields: readonly { readonly name: string; readonly part: Part; readonly isRequired: boolean }[];
+  /** Without it, the object strips the fields that it does not name. */
+  readonly rest: Part | undefined;
+}
 
 /** A definition of Zod 3, Zod 4 or Valibot. */
 interface Definition {
@@ -36,11 +44,19 @@ interface Definition {
   readonly in?: object;
   readonly out?: object;
   readonly pipe?: unknown;
+  readonly transform?: object;
+  readonly operation?: object;
+  readonly effect?: { readonly type: string; readonly transform?: object };
 }
 
 type Fields = Readonly<Record<string, object>>;
 
-/** The `json` of a type of ArkType. An array is a union. */
+interface ArkType {
+  readonly json: ArkNode;
+  readonly internal: { readonly references: readonly { readonly morphs?: readonly object[] }[] };
+}
+
+/** An array is a union. */
 type ArkNode = string | ArkNode[] | ArkObject;
 
 interface ArkObject {
@@ -65,49 +81,52 @@ interface ArkField {
   readonly value: ArkNode;
 }
 
-const scalarType = /^(string|number|boolean|bigint|null|undefined|literal|enum|nativeenum|picklist|never)$/;
-const anyValue: Part = () => ({ kind: "any" });
+/** Both are also nodes of ArkType. */
+const anyPart: Part = "object";
+const opaquePart: Part = "opaque";
+const scalarType =
+  /^(string|number|boolean|bigint|date|null|undefined|literal|enum|nativeenum|picklist|never)$/;
 
-export function outlineOf(schema: object): Outline {
-  const own = schema as {
-    "~standard"?: { vendor?: string };
-    _zod?: { def: object };
-    _def?: object;
-    json?: ArkNode;
-  };
-  const vendor = own["~standard"]?.vendor;
-  if (vendor === "arktype") return arkOutlineOf(own.json!);
-  if (vendor === "zod") return definedOutlineOf(own._zod?.def ?? own._def!);
-  return vendor === "valibot" ? definedOutlineOf(schema) : { kind: "opaque" };
+export function outlineOf(part: Part): Outline {
+  try {
+    const { "~standard": standard } = part as { "~standard"?: { vendor?: string } };
+    if (standard?.vendor === "arktype") return arkTypeOutlineOf(part as ArkType);
+    if (standard?.vendor === "zod" || standard?.vendor === "valibot")
+      return definedOutlineOf(definitionOf(part));
+    if (standard !== undefined) return { kind: "opaque" };
+    if (typeof part !== "function") return arkOutlineOf(part as ArkNode);
+    return {
+      kind: "transform",
+      words: new Set(`${part}`.replace(/\bdelete [^\s;,)}]+/g, "").match(/[\w$]+/g)),
+    };
+  } catch {
+    // The getter of a lazy schema may need the value.
+    return { kind: "opaque" };
+  }
+}
+
+function definitionOf(schema: Part): Definition {
+  const { _zod, _def } = schema as { _zod?: { def: Definition }; _def?: Definition };
+  return _zod?.def ?? _def ?? (schema as Definition);
 }
 
 function definedOutlineOf(definition: Definition): Outline {
-  const { shape, entries, rest, items = [], options = [], pipe, getter } = definition;
+  const { rest, items = [], options = [], pipe, getter, effect, schema } = definition;
   const type = definition.typeName?.slice("Zod".length).toLowerCase() ?? (definition.type as string);
   // Zod 3 keeps the item of an array, and a branded schema, in `type`.
   const inner = typeof definition.type === "object" ? definition.type : undefined;
   if (Array.isArray(pipe))
     return listOf(
       "pipe",
-      pipe.filter(({ kind }: Definition) => kind === "schema"),
+      pipe.map((step: Definition) => (step.kind === "schema" ? step : step.operation)),
     );
   switch (type) {
     case "object":
     case "loose_object":
-    case "object_with_rest": {
-      const fields = Object.entries((typeof shape === "function" ? shape() : shape) ?? entries!);
-      return {
-        kind: "object",
-        fields: new Map(fields.map(([name, part]) => [name, () => outlineOf(part)])),
-        rest: type === "loose_object" ? anyValue : restOf(definition),
-      };
-    }
+    case "object_with_rest":
+      return objectOutlineOf(definition);
     case "record":
-      return {
-        kind: "object",
-        fields: new Map(),
-        rest: () => outlineOf(definition.valueType ?? definition.value!),
-      };
+      return { kind: "object", fields: [], rest: definition.valueType ?? definition.value };
     case "array":
     case "tuple":
     case "strict_tuple":
@@ -121,60 +140,84 @@ function definedOutlineOf(definition: Definition): Outline {
       return listOf("union", [...options, definition.left, definition.right]);
     case "pipe":
     case "pipeline":
-      return listOf("pipe", [definition.in, definition.out]);
+    case "transform":
+      return listOf("pipe", stepsOf(definition));
+    case "effects":
+      return listOf(
+        "pipe",
+        effect!.type === "preprocess" ? [effect!.transform, schema] : [schema, effect!.transform],
+      );
     case "lazy":
-      // A getter of Valibot may choose the schema by the value.
-      return getter!.length === 0 ? listOf("pipe", [getter!()]) : { kind: "opaque" };
+      return listOf("pipe", [getter!.length === 0 ? getter!() : opaquePart]);
     case "any":
     case "unknown":
-    case "transform":
       return { kind: "any" };
   }
-  const wrapped = definition.innerType ?? definition.wrapped ?? definition.schema ?? inner;
-  if (wrapped !== undefined) return outlineOf(wrapped);
-  return { kind: scalarType.test(type) ? "scalar" : "opaque" };
+  const wrapped = definition.innerType ?? definition.wrapped ?? inner;
+  return wrapped ? outlineOf(wrapped) : { kind: scalarType.test(type) ? "scalar" : "opaque" };
 }
 
-function restOf({ unknownKeys, catchall, rest }: Definition): Part | undefined {
-  const part = catchall ?? rest;
+/** Zod nests the steps of a pipe in pairs. */
+function stepsOf(pipe: Definition): (Part | undefined)[] {
+  const flat = (step: object | undefined): (Part | undefined)[] =>
+    step && ["pipe", "transform"].includes(definitionOf(step).type as string)
+      ? stepsOf(definitionOf(step))
+      : [step];
+  return [...flat(pipe.in), pipe.transform, ...flat(pipe.out)];
+}
+
+function objectOutlineOf({ type, shape, entries, unknownKeys, catchall, rest }: Definition): ObjectOutline {
+  const fields = Object.entries((typeof shape === "function" ? shape() : shape) ?? entries!).map(
+    ([name, part]) => {
+      const { innerType, wrapped } = definitionOf(part);
+      return { name, part, isRequired: (innerType ?? wrapped) === undefined };
+    },
+  );
   // In Zod 3, an object without a catchall has `never` there.
-  if (part && (part as { _def?: Definition })._def?.typeName !== "ZodNever") return () => outlineOf(part);
-  return unknownKeys === "passthrough" ? anyValue : undefined;
+  const others = catchall && definitionOf(catchall).typeName === "ZodNever" ? undefined : (catchall ?? rest);
+  const isLoose = type === "loose_object" || unknownKeys === "passthrough" || others != null;
+  // A loose object asks for further fields. Without any field of its own, it only says that the value is an object.
+  return {
+    kind: "object",
+    fields,
+    rest: !isLoose ? undefined : fields.length > 0 ? opaquePart : (others ?? anyPart),
+  };
 }
 
-function listOf(kind: "array" | "pipe" | "union", schemas: readonly (object | null | undefined)[]): Outline {
-  return { kind, parts: schemas.flatMap((schema) => (schema ? () => outlineOf(schema) : [])) };
+/** The `json` of a type only names its morphs, so all of them count as coming first. */
+function arkTypeOutlineOf({ json, internal }: ArkType): Outline {
+  const morphs = internal.references.flatMap(({ morphs = [] }) => morphs);
+  return listOf("pipe", [...morphs.filter((morph) => !("~standard" in morph)), json]);
 }
 
 function arkOutlineOf(node: ArkNode): Outline {
-  if (typeof node === "string")
-    // The name of a morph begins with `$ark.`, and that of a recursive type with `$` alone.
-    return {
-      kind:
-        node === "object" || node.startsWith("$ark.") ? "any" : scalarType.test(node) ? "scalar" : "opaque",
-    };
-  if (Array.isArray(node)) return arkListOf("union", node);
+  if (typeof node === "string") {
+    // The name of a morph begins with `$ark`.
+    if (node === "object" || /^\$ark\d*\./.test(node)) return { kind: "any" };
+    return { kind: scalarType.test(node) ? "scalar" : "opaque" };
+  }
+  if (Array.isArray(node)) return listOf("union", node);
   const { morphs, branches, sequence, required = [], optional = [], index = [], domain } = node;
-  if (morphs !== undefined) return arkListOf("pipe", [node.in, ...morphs]);
-  if (branches !== undefined) return arkListOf("union", branches);
+  if (morphs !== undefined) return listOf("pipe", [node.in, ...morphs]);
+  if (branches !== undefined) return listOf("union", branches);
   if (sequence !== undefined) {
     const { prefix = [], optionals = [], defaultables, variadic, postfix = [] } = sequence as ArkObject;
     const items = [...prefix, ...optionals, ...postfix];
     if (defaultables !== undefined) return { kind: "opaque" };
-    return arkListOf("array", items.length > 0 ? [...items, variadic] : [variadic ?? sequence]);
+    return listOf("array", items.length > 0 ? [...items, variadic] : [variadic ?? sequence]);
   }
   if ("unit" in node) return { kind: "scalar" };
   if (domain === undefined) return { kind: "proto" in node ? "opaque" : "any" };
   if (arkOutlineOf(domain).kind === "scalar") return { kind: "scalar" };
-  const values = index.map(({ value }) => value);
-  const indexed: Part = () => (values.length === 1 ? arkOutlineOf(values[0]!) : arkListOf("union", values));
-  return {
-    kind: "object",
-    fields: new Map([...required, ...optional].map(({ key, value }) => [key, () => arkOutlineOf(value)])),
-    rest: values.length > 0 ? indexed : node.undeclared === "delete" ? undefined : anyValue,
-  };
+  const fields = [...required, ...optional].map(({ key, value }, at) => ({
+    name: key,
+    part: value,
+    isRequired: at < required.length,
+  }));
+  const unnamed = node.undeclared === "delete" ? undefined : anyPart;
+  return { kind: "object", fields, rest: index.length > 1 ? opaquePart : (index[0]?.value ?? unnamed) };
 }
 
-function arkListOf(kind: "array" | "pipe" | "union", nodes: readonly (ArkNode | undefined)[]): Outline {
-  return { kind, parts: nodes.flatMap((node) => (node === undefined ? [] : () => arkOutlineOf(node))) };
+function listOf(kind: "array" | "pipe" | "union", parts: readonly (Part | null | undefined)[]): Outline {
+  return { kind, parts: parts.filter((part) => part != null) };
 }

@@ -182,6 +182,15 @@ test(
 const copy = (value) => ({ ...value });
 const unwrap = (value) => ({ ...value.data });
 const nickOnly = ({ nick }) => ({ nick });
+function withoutPassword(value) {
+  const own = { ...value };
+  delete own.password;
+  return own;
+}
+function migrate(value) {
+  const own = { ...value };
+  return own.payload ? own : { nick: own.nick.toLowerCase() };
+}
 const zodForms = (z) => ({
   object: (shape) => z.object({ nick: z.string(), ...shape }),
   any: z.unknown(),
@@ -232,7 +241,7 @@ const forms = {
 
 test.each(Object.keys(forms))("a field that a preprocess only copies is not stored: %s", (library) =>
   onStage(async ({ client }) => {
-    const { object, any, number, record, loose, behind, between, or, lazy, array, tuple } = forms[library];
+    const { object, any, number, record, behind, between, or, lazy, array, tuple } = forms[library];
     const [user, other] = [object(), object({ team: number })];
     const copied = behind(copy, user);
     const cases = {
@@ -242,7 +251,8 @@ test.each(Object.keys(forms))("a field that a preprocess only copies is not stor
       union: [behind(copy, or(user, other))],
       inUnion: [or(copied, other)],
       afterRecord: [between(record(any), copy, user)],
-      afterLoose: [between(loose, copy, user)],
+      deleted: [behind(withoutPassword, user)],
+      besideRecord: [behind(copy, object({ meta: record(any) })), (body) => ({ ...body, meta: {} })],
       moved: [behind(unwrap, user), (data) => ({ data })],
       inArray: [array(copied), (item) => [item, item]],
       inTuple: [tuple(copied), (item) => [item]],
@@ -271,6 +281,16 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
       numbers: [behind(copy, object({ payload: record(number) }))],
       beforePipe: [between(open, nickOnly, user)],
       moved: [behind(unwrap, open), { data: body }],
+      collected: [behind(({ nick, ...extra }) => ({ nick, extra }), object({ extra: record(any) }))],
+      readInCopy: [behind(migrate, user)],
+      filtered: [
+        behind((all) => ({ nick: `${Object.values(all).filter((each) => each.on).length}` }), user),
+        { a: { on: false } },
+      ],
+      ...(library !== "arktype" && {
+        looseBeforePipe: [between(loose, nickOnly, user)],
+        recordBeforePipe: [between(record(any), nickOnly, user)],
+      }),
       movedLenient: [behind(unwrap, lenient), { data: body }],
     };
     for (const [name, [schema, value = body]] of Object.entries(cases)) {
@@ -278,6 +298,15 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
       expect(await client.getJson(`a/${name}`), name).toEqual(value);
     }
   })(),
+);
+
+test(
+  "a lazy schema that needs the value does not fail a put",
+  onStage(async ({ client }) => {
+    const lazy = v.lazy((...[value]) => v.object({ nick: v.literal(value.nick) }));
+    await client.collection("a/", forms.valibot.behind(copy, lazy)).put("1", { nick: "al", age: 1 });
+    expect((await client.getJson("a/1")).nick).toBe("al");
+  }),
 );
 
 test(
