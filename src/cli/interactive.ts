@@ -12,27 +12,41 @@ export function isTypedByHand(): boolean {
 }
 
 /**
- * Whether a script or another program runs this command as a part of its process group. A `sudo` that leads the group was
- * itself typed into a shell. False where /proc is missing.
+ * Whether a script or another program runs this command as a part of its process group. `sudo` may give the command a
+ * group of its own, so the group of the outermost `sudo` counts. False where /proc is missing.
  */
 export function isRunByScript(): boolean {
-  const ids = processIds();
-  if (ids === undefined || ids.group === process.pid) return false;
-  return ids.group !== process.ppid || processIds(process.ppid)?.name !== "sudo";
+  let [pid, ids] = [process.pid, processIds()];
+  while (ids !== undefined) {
+    const parent = processIds(ids.parent);
+    if (parent?.name !== "sudo") return ids.group !== pid;
+    [pid, ids] = [ids.parent, parent];
+  }
+  return false;
 }
 
-function processIds(
-  pid: number | "self" = "self",
-): { readonly name: string; readonly group: number; readonly session: number } | undefined {
+interface ProcessIds {
+  readonly name: string;
+  readonly parent: number;
+  readonly group: number;
+  readonly session: number;
+}
+
+function processIds(pid: number | "self" = "self"): ProcessIds | undefined {
   try {
     // proc_pid_stat(5): the name in parentheses is followed by the state, the parent, the group and the session.
     const stat = nodeFs().readFileSync(`/proc/${pid}/stat`, "latin1");
     const end = stat.lastIndexOf(")");
-    const [, , group, session] = stat
+    const [, parent, group, session] = stat
       .slice(end + 2)
       .split(" ")
       .map(Number);
-    return { name: stat.slice(stat.indexOf("(") + 1, end), group: group!, session: session! };
+    return {
+      name: stat.slice(stat.indexOf("(") + 1, end),
+      parent: parent!,
+      group: group!,
+      session: session!,
+    };
   } catch {
     return undefined;
   }

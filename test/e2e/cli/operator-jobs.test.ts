@@ -183,14 +183,21 @@ test("at a terminal, --finish names who would be locked out and asks, but not in
   expect(await typed.exited).toBe(1);
   typed.terminal.close();
 
-  const script = Bun.spawn(["sh", ...forking], {
-    env: cleanEnvironment(env),
-    terminal: { data: () => {} },
-    timeout: 30_000,
-  });
-  expect(await script.exited).toBe(0);
-  script.terminal.close();
-  expect(await olderPasswordOf("operator")).toBeUndefined();
+  // With use_pty, sudo forks a second sudo, which gives the command a process group of its own, as `sh -m` does.
+  const forks = ["-c", '"$@"; exit $?', "sh"];
+  for (const shell of [["sh"], ["sh", ...forks, sudo, ...forks, sudo, "-m"]]) {
+    const script = Bun.spawn([...shell, ...forking], {
+      env: cleanEnvironment(env),
+      terminal: { data: () => {} },
+      timeout: 30_000,
+    });
+    expect(await script.exited).toBe(0);
+    script.terminal.close();
+    expect(await olderPasswordOf("operator")).toBeUndefined();
+    env.KVRAFT_URL = (await admin("user rotate operator")).stdout.trim();
+    await admin("user rotate operator --finish");
+    await admin("user rotate operator");
+  }
 });
 
 test("conflicts count on every port, at the keys of their conditions, and whileHeld grants no lease", async () => {
