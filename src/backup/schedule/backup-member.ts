@@ -186,7 +186,7 @@ export class BackupMember {
   }
 
   async #takeOver(): Promise<void> {
-    const { clock, shift, log } = this.#parts;
+    const { clock, shift, log, record } = this.#parts;
     const feed = this.#changes.openFeed();
     try {
       const tip = await this.#ownership.takeOver();
@@ -196,7 +196,8 @@ export class BackupMember {
       this.#changes.continueAfter(tip, feed);
       const name = formatBackupName(tip.full);
       shift.found(name);
-      if (feed === undefined) this.#hasSaved = !this.#isScheduled;
+      const isDue = this.#isScheduled || record.value.requestedAfter !== undefined;
+      if (feed === undefined) this.#hasSaved = !isDue;
       else log("info", `continues the chain of ${name} after revision ${tip.revision}`);
     } catch (error) {
       feed?.close();

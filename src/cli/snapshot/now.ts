@@ -6,6 +6,7 @@ import { showElapsed } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
 
 const askEveryMs = 200;
+const statusAttemptsMax = 5;
 const firstVersion = "0.17.0";
 
 export const snapshotNowCommand: Command = {
@@ -17,8 +18,8 @@ export const snapshotNowCommand: Command = {
   flags: [],
   details: [
     "Asks the cluster for a full backup in its backup.to, waits for it, and prints its address. That backup has all",
-    "earlier writes, and no history. The cluster then expects no older backup, so you may delete those. It needs the",
-    "role admin. Ctrl-C and --timeout end only the waiting, not the backup.",
+    "earlier writes, or on a standby those that it has received, and no history. The cluster then expects no older",
+    "backup, so you may delete those. It needs the role admin. Ctrl-C and --timeout end only the waiting, not the backup.",
     "",
     "Exit status:",
     "  0  the backup is stored",
@@ -28,9 +29,7 @@ export const snapshotNowCommand: Command = {
   examples: ["kvraft snapshot now", "kvraft snapshot now -o json"],
   run: (context, { settings }) =>
     withClient(context, settings, async (client) => {
-      const before = backingUp(await client.status());
-      // This call also reports a missing permission or quorum, which would explain an empty list.
-      if (before.length === 0) await client.requestedBackup(false);
+      const before = await membersWithBackups(client);
       checkMembers(before);
       await client.requestedBackup(true);
       const name = await awaitBackup(context, client, before, settings.timeoutMs ?? Infinity);
@@ -43,6 +42,21 @@ export const snapshotNowCommand: Command = {
 
 function backingUp(nodes: readonly NodeStatus[]): NodeStatus[] {
   return nodes.filter(({ backup }) => backup !== undefined);
+}
+
+/** `status` waits only a second, so a slow member must be asked again. */
+async function membersWithBackups(client: Client): Promise<NodeStatus[]> {
+  for (let attempts = 1; ; attempts++) {
+    const nodes = await client.status();
+    if (backingUp(nodes).length > 0) return backingUp(nodes);
+    // This call waits for the cluster, and reports a missing permission or quorum, which would explain an empty list.
+    await client.requestedBackup(false);
+    const silent = nodes.find(({ reachable }) => !reachable);
+    if (silent === undefined) return [];
+    if (attempts < statusAttemptsMax) continue;
+    if (nodes.some(({ reachable }) => reachable)) return [];
+    throw new KVError("not-done", "Unreachable", `Cannot begin a backup: ${silent.error}; try again`);
+  }
 }
 
 function checkMembers(members: readonly NodeStatus[]): void {
@@ -75,7 +89,7 @@ async function awaitBackup(
     const name = await client.requestedBackup(false);
     if (name !== "") return name;
     for (const { nodeId, address, backup } of backingUp(await client.status()))
-      if (backup!.problem !== undefined && backup!.failures > (failures.get(nodeId) ?? Infinity))
+      if (backup!.failures > failures.getOrInsert(nodeId, backup!.failures) && backup!.problem !== undefined)
         throw unfinished("ErrBusy", `it has failed at ${address}: ${backup!.problem}`);
     if (performance.now() >= endMs) throw unfinished("Deadline", "it takes longer than --timeout");
   }

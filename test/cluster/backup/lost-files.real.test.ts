@@ -101,3 +101,14 @@ test("a requested backup outlives the backup member, and the restore test then m
   expect([alarmsOf(site), site.status.gaps, store.chains.length]).toEqual([[], 0, 1]);
   expect(site.count("restore test passed")).toBeGreaterThan(passed);
 });
+
+test("a requested backup that keeps failing is retried after growing pauses, and then stored", async () => {
+  const site = new Site(1, { continuousMs: undefined }, {}, { count: 1 });
+  await site.until(() => site.count("made the backup") === 1, "the first backup");
+  // Writing a backup takes long enough for the member to report its role.
+  [site.fault, site.writeMs] = ["refused", 1_000];
+  await site.world.wait(site.client.requestedBackup(true));
+  await site.until(() => site.count("is tried again in 8s") > 0, "a longer pause", 30_000);
+  site.fault = undefined;
+  await site.until(() => site.count("made the backup") === 2, "the requested backup", 30_000);
+});

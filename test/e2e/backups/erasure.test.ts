@@ -61,3 +61,15 @@ test("snapshot now names a storage that refuses, and a cluster without backups",
     stderr: expect.stringContaining("no member that answers has the setting backup"),
   });
 });
+
+test("snapshot now waits for a server that is slower than its status may be", async () => {
+  await using cluster = await Cluster.start({
+    nodes: 1,
+    backup: { to: join(temporaryDirectory(), "backups") },
+  });
+  cluster.pause(0);
+  const now = cluster.cli(["snapshot", "now", patiently]);
+  await Bun.sleep(2_500);
+  cluster.servers[0].signal("SIGCONT");
+  expect(await now).toMatchObject({ code: 0 });
+});
