@@ -103,7 +103,8 @@ export function roomCheckOf(directory: string): (moreBytes: number) => void {
     takenBytes += moreBytes;
     if (Math.min(bytesAtStart - takenBytes, freeBytes() - moreBytes) >= bytesAtStart / 2) return;
     throw new Error(
-      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(directory)}; free some space there`,
+      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(directory)}; ` +
+        "free some space there",
     );
   };
 }

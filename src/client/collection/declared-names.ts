@@ -2,7 +2,7 @@
 
 import { type Json, partOf } from "../json-values.ts";
 import type { StandardSchema } from "./schema.ts";
-import { type ObjectOutline, type Outline, outlineOf, type Part } from "./schema-outline.ts";
+import { type ObjectOutline, type Part, type SchemaOutline, schemaOutlineOf } from "./schema-outline.ts";
 
 /**
  * What a schema does with a field: it may declare it, passes it on unchecked, strips it, or has no object at its path. If
@@ -27,7 +27,7 @@ const outlinesMax = 2000;
 export class DeclaredNames {
   readonly #schema: StandardSchema;
   readonly #value: Json;
-  readonly #outlines = new Map<Part, Outline>();
+  readonly #outlines = new Map<Part, SchemaOutline>();
   readonly #anywhere = new Map<string, Search["anywhere"]>();
   /** By transform and by object, the spellings of the fields that the result has. */
   readonly #copied = new Map<Part, Map<Json | undefined, ReadonlySet<string>>>();
@@ -65,7 +65,7 @@ export class DeclaredNames {
     return known.get(part)!;
   }
 
-  #ownVerdictOf(search: Search, outline: Outline, path?: readonly string[]): Verdict {
+  #ownVerdictOf(search: Search, outline: SchemaOutline, path?: readonly string[]): Verdict {
     switch (outline.kind) {
       case "any":
         return "passed";
@@ -134,9 +134,9 @@ export class DeclaredNames {
     return inner.some(hasIt) ? "declared" : isOpen ? "passed" : "stripped";
   }
 
-  #outlineOf(part: Part): Outline {
+  #outlineOf(part: Part): SchemaOutline {
     if (this.#outlines.size >= outlinesMax) return this.#outlines.get(part) ?? { kind: "opaque" };
-    return this.#outlines.getOrInsertComputed(part, outlineOf);
+    return this.#outlines.getOrInsertComputed(part, schemaOutlineOf);
   }
 
   #isSameName(one: string, other: string): boolean {

@@ -1,9 +1,9 @@
-/** Reads the definition of a schema of Zod, Valibot or ArkType, one level at a time. No standard describes these definitions. */
+/** Reads the definition of a schema of Zod, Valibot or ArkType, one level at a time. No standard describes these. */
 
 /** A schema, the function of a transform, or a node of ArkType. */
 export type Part = object | string;
 
-export type Outline =
+export type SchemaOutline =
   /** `any` accepts each value, `scalar` has no fields, and `opaque` may declare any field. */
   | { readonly kind: "any" | "scalar" | "opaque" }
   /** The words of its source text, except those that it deletes. */
@@ -87,7 +87,7 @@ const opaquePart: Part = "opaque";
 const scalarType =
   /^(string|number|boolean|bigint|date|null|undefined|literal|enum|nativeenum|picklist|never)$/;
 
-export function outlineOf(part: Part): Outline {
+export function schemaOutlineOf(part: Part): SchemaOutline {
   try {
     const { "~standard": standard } = part as { "~standard"?: { vendor?: string } };
     if (standard?.vendor === "arktype") return arkTypeOutlineOf(part as ArkType);
@@ -110,7 +110,7 @@ function definitionOf(schema: Part): Definition {
   return _zod?.def ?? _def ?? (schema as Definition);
 }
 
-function definedOutlineOf(definition: Definition): Outline {
+function definedOutlineOf(definition: Definition): SchemaOutline {
   const { rest, items = [], options = [], pipe, getter, effect, schema } = definition;
   const type = definition.typeName?.slice("Zod".length).toLowerCase() ?? (definition.type as string);
   // Zod 3 keeps the item of an array, and a branded schema, in `type`.
@@ -154,7 +154,7 @@ function definedOutlineOf(definition: Definition): Outline {
       return { kind: "any" };
   }
   const wrapped = definition.innerType ?? definition.wrapped ?? inner;
-  return wrapped ? outlineOf(wrapped) : { kind: scalarType.test(type) ? "scalar" : "opaque" };
+  return wrapped ? schemaOutlineOf(wrapped) : { kind: scalarType.test(type) ? "scalar" : "opaque" };
 }
 
 /** Zod nests the steps of a pipe in pairs. */
@@ -185,12 +185,12 @@ function objectOutlineOf({ type, shape, entries, unknownKeys, catchall, rest }: 
 }
 
 /** The `json` of a type only names its morphs, so all of them count as coming first. */
-function arkTypeOutlineOf({ json, internal }: ArkType): Outline {
+function arkTypeOutlineOf({ json, internal }: ArkType): SchemaOutline {
   const morphs = internal.references.flatMap(({ morphs = [] }) => morphs);
   return listOf("pipe", [...morphs.filter((morph) => !("~standard" in morph)), json]);
 }
 
-function arkOutlineOf(node: ArkNode): Outline {
+function arkOutlineOf(node: ArkNode): SchemaOutline {
   if (typeof node === "string") {
     // The name of a morph begins with `$ark`.
     if (node === "object" || /^\$ark\d*\./.test(node)) return { kind: "any" };
@@ -218,6 +218,9 @@ function arkOutlineOf(node: ArkNode): Outline {
   return { kind: "object", fields, rest: index.length > 1 ? opaquePart : (index[0]?.value ?? unnamed) };
 }
 
-function listOf(kind: "array" | "pipe" | "union", parts: readonly (Part | null | undefined)[]): Outline {
+function listOf(
+  kind: "array" | "pipe" | "union",
+  parts: readonly (Part | null | undefined)[],
+): SchemaOutline {
   return { kind, parts: parts.filter((part) => part != null) };
 }
