@@ -1,6 +1,6 @@
 /** Looks up the fields of one value in the outline of a schema. */
 
-import { type Json, partOf } from "../json-values.ts";
+import { isContainer, type Json, partOf } from "../json-values.ts";
 import type { StandardSchema } from "./schema.ts";
 import { type ObjectOutline, type Part, type SchemaOutline, schemaOutlineOf } from "./schema-outline.ts";
 
@@ -21,6 +21,15 @@ interface Search {
   readonly anywhere: Map<Part, Verdict>;
 }
 
+/** The spellings of the fields in the result of a transform. */
+interface Result {
+  readonly own: ReadonlySet<string>;
+  /** Those inside the fields that the input lacks. */
+  readonly collected: ReadonlySet<string>;
+}
+
+/** A migration may read it in a function that it calls, and may need it only for other values. */
+const versionSpelling = /version$|^v$/;
 /** A function may build a recursive schema anew at each level. */
 const outlinesMax = 2000;
 
@@ -29,8 +38,8 @@ export class DeclaredNames {
   readonly #value: Json;
   readonly #outlines = new Map<Part, SchemaOutline>();
   readonly #anywhere = new Map<string, Search["anywhere"]>();
-  /** By transform and by object, the spellings of the fields that the result has. */
-  readonly #copied = new Map<Part, Map<Json | undefined, ReadonlySet<string>>>();
+  /** By transform and by object. */
+  readonly #results = new Map<Part, Map<Json | undefined, Result>>();
   readonly #spellings = new Map<string, string>();
 
   constructor(schema: StandardSchema, value: Json) {
@@ -44,6 +53,7 @@ export class DeclaredNames {
    * its objects must strip the field.
    */
   lacks(path: readonly string[], name: string): boolean {
+    if (versionSpelling.test(spellingOf(name))) return false;
     const search = {
       name,
       holder: path.reduce<Json | undefined>(partOf, this.#value),
@@ -54,24 +64,34 @@ export class DeclaredNames {
     return (verdict === "absent" ? this.#verdictOf(search, this.#schema) : verdict) === "stripped";
   }
 
+  /** Whether a transform that `lacks` has met reads the field only to leave it out. */
+  isDiscarded(name: string): boolean {
+    return this.#outlines
+      .values()
+      .some((outline) => outline.kind === "transform" && outline.discarded.includes(name));
+  }
+
   /** Without a `path`, it looks at each depth. */
   #verdictOf(search: Search, part: Part, path?: readonly string[]): Verdict {
     const known = path ? search.byDepth.getOrInsertComputed(path.length, () => new Map()) : search.anywhere;
     if (!known.has(part)) {
-      // Until its verdict is known, a recursive part is in doubt.
-      known.set(part, "declared");
-      known.set(part, this.#ownVerdictOf(search, this.#outlineOf(part), path));
+      // A recursive part adds nothing to its own verdict.
+      known.set(part, "absent");
+      known.set(part, this.#ownVerdictOf(search, part, path));
     }
     return known.get(part)!;
   }
 
-  #ownVerdictOf(search: Search, outline: SchemaOutline, path?: readonly string[]): Verdict {
+  #ownVerdictOf(search: Search, part: Part, path?: readonly string[]): Verdict {
+    const outline = this.#outlineOf(part);
     switch (outline.kind) {
       case "any":
         return "passed";
       case "transform":
-        // No getter tells what it reads from its own copy of the object.
-        return outline.words.has(search.name) ? "declared" : "passed";
+        if (outline.used.some((name) => this.#isSameName(name, search.name))) return "declared";
+        return path && this.#resultOf(part, search.holder).collected.has(spellingOf(search.name))
+          ? "declared"
+          : "passed";
       case "scalar":
         return "absent";
       case "opaque":
@@ -96,18 +116,16 @@ export class DeclaredNames {
       if (verdict !== "passed") return verdict;
       const { kind } = this.#outlineOf(step);
       // A record has accepted the field. A transform that then only hides it has not stripped it.
-      if (isAccepted && kind === "transform" && path?.length === 0 && !this.#isCopied(search, step))
-        return "declared";
-      isAccepted ||= kind === "object";
+      const mayHide = isAccepted && kind === "transform" && path?.length === 0;
+      if (mayHide && !this.#resultOf(step, search.holder).own.has(spellingOf(search.name))) return "declared";
+      isAccepted ||= kind !== "any" && kind !== "transform";
     }
     return "passed";
   }
 
-  #isCopied({ holder, name }: Search, transform: Part): boolean {
-    const byHolder = this.#copied.getOrInsertComputed(transform, () => new Map());
-    return byHolder
-      .getOrInsertComputed(holder, () => spellingsInResultOf(transform, holder))
-      .has(spellingOf(name));
+  #resultOf(transform: Part, holder: Json | undefined): Result {
+    const byHolder = this.#results.getOrInsertComputed(transform, () => new Map());
+    return byHolder.getOrInsertComputed(holder, () => transformResultOf(transform, holder));
   }
 
   #objectVerdictOf(search: Search, { fields, rest }: ObjectOutline, path?: readonly string[]): Verdict {
@@ -122,16 +140,17 @@ export class DeclaredNames {
     const part = field?.part ?? rest;
     const isOpen = field === undefined && rest !== undefined && this.#outlineOf(rest).kind === "any";
     if (path?.length) return isOpen ? "passed" : part === undefined ? "absent" : within(part, path.slice(1));
-    if (part !== undefined && !isOpen) return "declared";
-    // A preprocess has built the required fields that the value lacks, perhaps of this field.
-    const inner = fields.filter(
-      ({ name, isRequired }) =>
-        path === undefined || (isRequired && partOf(search.holder, name) === undefined),
-    );
-    const hasIt = ({ name, part }: (typeof fields)[number]): boolean =>
-      within(part) === "declared" &&
-      (path === undefined || !Object.keys(search.holder!).some((own) => this.#isSameName(own, name)));
-    return inner.some(hasIt) ? "declared" : isOpen ? "passed" : "stripped";
+    if (part !== undefined && !isOpen)
+      return path && this.#isOtherVariant(fields, search.holder) ? "absent" : "declared";
+    if (path === undefined && fields.some((each) => within(each.part) === "declared")) return "declared";
+    return isOpen ? "passed" : "stripped";
+  }
+
+  #isOtherVariant(fields: ObjectOutline["fields"], holder: Json | undefined): boolean {
+    return fields.some(({ name, part }) => {
+      const [outline, value] = [this.#outlineOf(part), partOf(holder, name)];
+      return outline.kind === "scalar" && value !== undefined && outline.literals?.includes(value) === false;
+    });
   }
 
   #outlineOf(part: Part): SchemaOutline {
@@ -151,14 +170,23 @@ function firstOf(found: readonly Verdict[]): Verdict {
   return verdicts.find((verdict) => found.includes(verdict)) ?? "absent";
 }
 
-function spellingsInResultOf(transform: Part, value: Json | undefined): Set<string> {
+function transformResultOf(transform: Part, value: Json | undefined): Result {
+  const [own, collected] = [new Set<string>(), new Set<string>()];
+  const known = new Set(isContainer(value) ? Object.keys(value).map(spellingOf) : []);
+  const collect = (name: string, part: unknown): unknown => {
+    collected.add(spellingOf(name));
+    return part;
+  };
   try {
-    return new Set(
-      Object.keys((transform as (value: unknown) => object)(structuredClone(value))).map(spellingOf),
-    );
+    const result = (transform as (value: unknown) => object)(structuredClone(value));
+    for (const [name, part] of Object.entries(result)) {
+      own.add(spellingOf(name));
+      if (!known.has(spellingOf(name))) JSON.stringify(part, collect);
+    }
   } catch {
-    return new Set();
+    // The transform is meant for another value.
   }
+  return { own, collected };
 }
 
 function spellingOf(name: string): string {

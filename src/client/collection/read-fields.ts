@@ -33,8 +33,9 @@ function onlyCopied(schema: StandardSchema, json: string, fields: ValueField[]):
   const [named, added] = [placesReadByName(schema, value), addedValues(value, outputFor(schema, json))];
   // The output may have a value under another name. `ignoredFields` tests both values of a boolean.
   return undeclared.filter(
-    ({ place, value: content }) =>
-      !named.has(place) && (typeof content === "boolean" || !added.has(canonicalTextOf(content))),
+    ({ name, place, value: content }) =>
+      (!named.has(place) || declared.isDiscarded(name)) &&
+      (typeof content === "boolean" || !added.has(canonicalTextOf(content))),
   );
 }
 

@@ -1,20 +1,23 @@
 /** Reads the definition of a schema of Zod, Valibot or ArkType, one level at a time. No standard describes these. */
 
+import { type TransformSource, transformSourceOf } from "./transform-source.ts";
+
 /** A schema, the function of a transform, or a node of ArkType. */
 export type Part = object | string;
 
 export type SchemaOutline =
-  /** `any` accepts each value, `scalar` has no fields, and `opaque` may declare any field. */
-  | { readonly kind: "any" | "scalar" | "opaque" }
-  /** The words of its source text, except those that it deletes. */
-  | { readonly kind: "transform"; readonly words: ReadonlySet<string> }
+  /** `any` accepts each value, and `opaque` may declare any field. */
+  | { readonly kind: "any" | "opaque" }
+  /** With `literals`, it accepts only those values. */
+  | { readonly kind: "scalar"; readonly literals?: readonly unknown[] }
+  | ({ readonly kind: "transform" } & TransformSource)
   | ObjectOutline
   /** The parts are the items of an array, the steps of a pipe, or the members of a union or an intersection. */
   | { readonly kind: "array" | "pipe" | "union"; readonly parts: readonly Part[] };
 
 export interface ObjectOutline {
   readonly kind: "object";
-  readonly fields: readonly { readonly name: string; readonly part: Part; readonly isRequired: boolean }[];
+  readonly fields: readonly { readonly name: string; readonly part: Part }[];
   /** Without it, the object strips the fields that it does not name. */
   readonly rest: Part | undefined;
 }
@@ -31,6 +34,8 @@ interface Definition {
   readonly rest?: object | null;
   readonly valueType?: object;
   readonly value?: object;
+  readonly values?: readonly unknown[];
+  readonly literal?: unknown;
   readonly element?: object;
   readonly item?: object;
   readonly items?: readonly object[];
@@ -84,8 +89,7 @@ interface ArkField {
 /** Both are also nodes of ArkType. */
 const anyPart: Part = "object";
 const opaquePart: Part = "opaque";
-const scalarType =
-  /^(string|number|boolean|bigint|date|null|undefined|literal|enum|nativeenum|picklist|never)$/;
+const scalarType = /^(string|number|boolean|bigint|date|null|undefined|enum|nativeenum|picklist|never)$/;
 
 export function schemaOutlineOf(part: Part): SchemaOutline {
   try {
@@ -95,10 +99,7 @@ export function schemaOutlineOf(part: Part): SchemaOutline {
       return definedOutlineOf(definitionOf(part));
     if (standard !== undefined) return { kind: "opaque" };
     if (typeof part !== "function") return arkOutlineOf(part as ArkNode);
-    return {
-      kind: "transform",
-      words: new Set(`${part}`.replace(/\bdelete [^\s;,)}]+/g, "").match(/[\w$]+/g)),
-    };
+    return { kind: "transform", ...transformSourceOf(part) };
   } catch {
     // The getter of a lazy schema may need the value.
     return { kind: "opaque" };
@@ -149,12 +150,14 @@ function definedOutlineOf(definition: Definition): SchemaOutline {
       );
     case "lazy":
       return listOf("pipe", [getter!.length === 0 ? getter!() : opaquePart]);
+    case "literal":
+      return { kind: "scalar", literals: definition.values ?? [definition.literal ?? definition.value] };
     case "any":
     case "unknown":
       return { kind: "any" };
   }
   const wrapped = definition.innerType ?? definition.wrapped ?? inner;
-  return wrapped ? schemaOutlineOf(wrapped) : { kind: scalarType.test(type) ? "scalar" : "opaque" };
+  return wrapped ? listOf("pipe", [wrapped]) : { kind: scalarType.test(type) ? "scalar" : "opaque" };
 }
 
 /** Zod nests the steps of a pipe in pairs. */
@@ -167,12 +170,8 @@ function stepsOf(pipe: Definition): (Part | undefined)[] {
 }
 
 function objectOutlineOf({ type, shape, entries, unknownKeys, catchall, rest }: Definition): ObjectOutline {
-  const fields = Object.entries((typeof shape === "function" ? shape() : shape) ?? entries!).map(
-    ([name, part]) => {
-      const { innerType, wrapped } = definitionOf(part);
-      return { name, part, isRequired: (innerType ?? wrapped) === undefined };
-    },
-  );
+  const named = (typeof shape === "function" ? shape() : shape) ?? entries!;
+  const fields = Object.entries(named).map(([name, part]) => ({ name, part }));
   // In Zod 3, an object without a catchall has `never` there.
   const others = catchall && definitionOf(catchall).typeName === "ZodNever" ? undefined : (catchall ?? rest);
   const isLoose = type === "loose_object" || unknownKeys === "passthrough" || others != null;
@@ -206,14 +205,10 @@ function arkOutlineOf(node: ArkNode): SchemaOutline {
     if (defaultables !== undefined) return { kind: "opaque" };
     return listOf("array", items.length > 0 ? [...items, variadic] : [variadic ?? sequence]);
   }
-  if ("unit" in node) return { kind: "scalar" };
+  if ("unit" in node) return { kind: "scalar", literals: [node.unit] };
   if (domain === undefined) return { kind: "proto" in node ? "opaque" : "any" };
   if (arkOutlineOf(domain).kind === "scalar") return { kind: "scalar" };
-  const fields = [...required, ...optional].map(({ key, value }, at) => ({
-    name: key,
-    part: value,
-    isRequired: at < required.length,
-  }));
+  const fields = [...required, ...optional].map(({ key, value }) => ({ name: key, part: value }));
   const unnamed = node.undeclared === "delete" ? undefined : anyPart;
   return { kind: "object", fields, rest: index.length > 1 ? opaquePart : (index[0]?.value ?? unnamed) };
 }

@@ -187,6 +187,8 @@ function withoutPassword(value) {
   delete own.password;
   return own;
 }
+const omit = (value, names) =>
+  Object.fromEntries(Object.entries(value).filter(([name]) => !names.includes(name)));
 function migrate(value) {
   const own = { ...value };
   return own.payload ? own : { nick: own.nick.toLowerCase() };
@@ -252,6 +254,9 @@ test.each(Object.keys(forms))("a field that a preprocess only copies is not stor
       inUnion: [or(copied, other)],
       afterRecord: [between(record(any), copy, user)],
       deleted: [behind(withoutPassword, user)],
+      discarded: [behind(({ password, ...rest }) => rest, user)],
+      omitted: [behind((value) => omit(value, ["password"]), user)],
+      besideBuilt: [behind((value) => ({ meta: {}, ...value }), object({ meta: record(any) }))],
       besideRecord: [behind(copy, object({ meta: record(any) })), (body) => ({ ...body, meta: {} })],
       moved: [behind(unwrap, user), (data) => ({ data })],
       inArray: [array(copied), (item) => [item, item]],
@@ -282,6 +287,7 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
       beforePipe: [between(open, nickOnly, user)],
       moved: [behind(unwrap, open), { data: body }],
       collected: [behind(({ nick, ...extra }) => ({ nick, extra }), object({ extra: record(any) }))],
+      version: [behind(copy, user), { nick: "al", schema_version: 2 }],
       readInCopy: [behind(migrate, user)],
       filtered: [
         behind((all) => ({ nick: `${Object.values(all).filter((each) => each.on).length}` }), user),
@@ -298,6 +304,23 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
       expect(await client.getJson(`a/${name}`), name).toEqual(value);
     }
   })(),
+);
+
+test(
+  "a copied field that only another variant declares is not stored",
+  onStage(async ({ client }) => {
+    const local = z.object({ kind: z.literal("local"), password: z.unknown() });
+    const login = z.discriminatedUnion("kind", [local, z.object({ kind: z.literal("sso") })]);
+    const lower = (value) => ({ ...value, kind: value.kind.toLowerCase() });
+    const logins = client.collection(
+      "a/",
+      z.preprocess(lower, login).transform(({ kind }) => kind),
+    );
+    for (const kind of ["sso", "local", "LOCAL"]) {
+      await logins.put(kind, { kind, password: "p" });
+      expect(await client.getJson(`a/${kind}`)).toEqual(kind === "sso" ? { kind } : { kind, password: "p" });
+    }
+  }),
 );
 
 test(
