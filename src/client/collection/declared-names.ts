@@ -1,6 +1,6 @@
 /** Looks up the fields of one value in the outline of a schema. */
 
-import { isContainer, type Json, partOf } from "../json-values.ts";
+import { type Json, partOf } from "../json-values.ts";
 import type { StandardSchema } from "./schema.ts";
 import { type ObjectOutline, type Part, type SchemaOutline, schemaOutlineOf } from "./schema-outline.ts";
 
@@ -15,16 +15,20 @@ interface Search {
   readonly name: string;
   /** The object that has the field. */
   readonly holder: Json | undefined;
+  /** Only this transform gets the object as it was given, so no other is called with it. */
+  firstTransform?: Part;
+  depth: number;
   /** The known verdicts, by the length of the remaining path. */
   readonly byDepth: Map<number, Map<Part, Verdict>>;
   /** The known verdicts at any depth, which all fields of one name share. */
   readonly anywhere: Map<Part, Verdict>;
 }
 
-/** The spellings of the fields in the result of a transform. */
+/** What a transform makes of an object. */
 interface Result {
-  readonly own: ReadonlySet<string>;
-  /** Those inside the fields that the input lacks. */
+  /** Whether it passes on fields that it does not know. Otherwise it may use any of them, through another function. */
+  readonly isCopy: boolean;
+  /** The spellings of the fields that it has put inside another field. */
   readonly collected: ReadonlySet<string>;
 }
 
@@ -32,6 +36,8 @@ interface Result {
 const versionSpelling = /version$|^v$/;
 /** A function may build a recursive schema anew at each level. */
 const outlinesMax = 2000;
+const depthMax = 200;
+const unknownName = "kvraftunknownfield";
 
 export class DeclaredNames {
   readonly #schema: StandardSchema;
@@ -54,9 +60,10 @@ export class DeclaredNames {
    */
   lacks(path: readonly string[], name: string): boolean {
     if (versionSpelling.test(spellingOf(name))) return false;
-    const search = {
+    const search: Search = {
       name,
       holder: path.reduce<Json | undefined>(partOf, this.#value),
+      depth: 0,
       byDepth: new Map(),
       anywhere: this.#anywhere.getOrInsertComputed(name, () => new Map()),
     };
@@ -73,11 +80,14 @@ export class DeclaredNames {
 
   /** Without a `path`, it looks at each depth. */
   #verdictOf(search: Search, part: Part, path?: readonly string[]): Verdict {
+    if (search.depth === depthMax) return "declared";
     const known = path ? search.byDepth.getOrInsertComputed(path.length, () => new Map()) : search.anywhere;
     if (!known.has(part)) {
       // A recursive part adds nothing to its own verdict.
       known.set(part, "absent");
+      search.depth++;
       known.set(part, this.#ownVerdictOf(search, part, path));
+      search.depth--;
     }
     return known.get(part)!;
   }
@@ -87,11 +97,13 @@ export class DeclaredNames {
     switch (outline.kind) {
       case "any":
         return "passed";
-      case "transform":
+      case "transform": {
         if (outline.used.some((name) => this.#isSameName(name, search.name))) return "declared";
-        return path && this.#resultOf(part, search.holder).collected.has(spellingOf(search.name))
-          ? "declared"
-          : "passed";
+        search.firstTransform ??= part;
+        if (path?.length !== 0 || part !== search.firstTransform) return "passed";
+        const { isCopy, collected } = this.#resultOf(part, search.holder);
+        return isCopy && !collected.has(spellingOf(search.name)) ? "passed" : "declared";
+      }
       case "scalar":
         return "absent";
       case "opaque":
@@ -103,7 +115,11 @@ export class DeclaredNames {
           ? "absent"
           : firstOf(outline.parts.map((item) => this.#verdictOf(search, item, path?.slice(1))));
       case "union":
-        return firstOf(outline.parts.map((member) => this.#verdictOf(search, member, path)));
+        return firstOf(
+          (path?.length === 0 ? this.#variantsFor(search.holder, outline.parts) : outline.parts).map(
+            (member) => this.#verdictOf(search, member, path),
+          ),
+        );
       case "pipe":
         return this.#pipeVerdictOf(search, outline.parts, path);
     }
@@ -115,9 +131,8 @@ export class DeclaredNames {
       const verdict = this.#verdictOf(search, step, path);
       if (verdict !== "passed") return verdict;
       const { kind } = this.#outlineOf(step);
-      // A record has accepted the field. A transform that then only hides it has not stripped it.
-      const mayHide = isAccepted && kind === "transform" && path?.length === 0;
-      if (mayHide && !this.#resultOf(step, search.holder).own.has(spellingOf(search.name))) return "declared";
+      // A record has accepted the field, and an untested transform may only hide it.
+      if (isAccepted && kind === "transform" && step !== search.firstTransform) return "declared";
       isAccepted ||= kind !== "any" && kind !== "transform";
     }
     return "passed";
@@ -140,17 +155,22 @@ export class DeclaredNames {
     const part = field?.part ?? rest;
     const isOpen = field === undefined && rest !== undefined && this.#outlineOf(rest).kind === "any";
     if (path?.length) return isOpen ? "passed" : part === undefined ? "absent" : within(part, path.slice(1));
-    if (part !== undefined && !isOpen)
-      return path && this.#isOtherVariant(fields, search.holder) ? "absent" : "declared";
+    if (part !== undefined && !isOpen) return "declared";
     if (path === undefined && fields.some((each) => within(each.part) === "declared")) return "declared";
     return isOpen ? "passed" : "stripped";
   }
 
-  #isOtherVariant(fields: ObjectOutline["fields"], holder: Json | undefined): boolean {
-    return fields.some(({ name, part }) => {
+  /** Leaves out the objects with other literals, unless that is all of them, as before a preprocess changes a literal. */
+  #variantsFor(holder: Json | undefined, members: readonly Part[]): readonly Part[] {
+    const differs = ({ name, part }: ObjectOutline["fields"][number]): boolean => {
       const [outline, value] = [this.#outlineOf(part), partOf(holder, name)];
       return outline.kind === "scalar" && value !== undefined && outline.literals?.includes(value) === false;
+    };
+    const fitting = members.filter((member) => {
+      const outline = this.#outlineOf(member);
+      return outline.kind !== "object" || !outline.fields.some(differs);
     });
+    return fitting.some((member) => this.#outlineOf(member).kind === "object") ? fitting : members;
   }
 
   #outlineOf(part: Part): SchemaOutline {
@@ -171,22 +191,29 @@ function firstOf(found: readonly Verdict[]): Verdict {
 }
 
 function transformResultOf(transform: Part, value: Json | undefined): Result {
-  const [own, collected] = [new Set<string>(), new Set<string>()];
-  const known = new Set(isContainer(value) ? Object.keys(value).map(spellingOf) : []);
-  const collect = (name: string, part: unknown): unknown => {
-    collected.add(spellingOf(name));
-    return part;
-  };
   try {
-    const result = (transform as (value: unknown) => object)(structuredClone(value));
-    for (const [name, part] of Object.entries(result)) {
-      own.add(spellingOf(name));
-      if (!known.has(spellingOf(name))) JSON.stringify(part, collect);
-    }
+    const given = new Map(Object.entries(value!).map(([name, part]) => [spellingOf(name), part]));
+    const input = { ...structuredClone(value as object), [unknownName]: "" };
+    const fields = Object.entries((transform as (value: unknown) => object)(input));
+    const collected = fields.flatMap(([name, part]) => [
+      ...spellingsIn(part).difference(spellingsIn(given.get(spellingOf(name)))),
+    ]);
+    return {
+      isCopy: fields.some(([name]) => spellingOf(name) === unknownName),
+      collected: new Set(collected),
+    };
   } catch {
-    // The transform is meant for another value.
+    return { isCopy: false, collected: new Set() };
   }
-  return { own, collected };
+}
+
+function spellingsIn(value: unknown): Set<string> {
+  const found = new Set<string>();
+  JSON.stringify(value, (name, part: unknown) => {
+    found.add(spellingOf(name));
+    return part instanceof Map ? Object.fromEntries(part) : part;
+  });
+  return found;
 }
 
 function spellingOf(name: string): string {

@@ -58,7 +58,11 @@ type Fields = Readonly<Record<string, object>>;
 
 interface ArkType {
   readonly json: ArkNode;
-  readonly internal: { readonly references: readonly { readonly morphs?: readonly object[] }[] };
+  readonly internal: ArkMorphs & { readonly references: readonly ArkMorphs[] };
+}
+
+interface ArkMorphs {
+  readonly morphs?: readonly object[];
 }
 
 /** An array is a union. */
@@ -183,10 +187,15 @@ function objectOutlineOf({ type, shape, entries, unknownKeys, catchall, rest }: 
   };
 }
 
-/** The `json` of a type only names its morphs, so all of them count as coming first. */
+/**
+ * The `json` of a type only names its morphs, so all of them count as coming first. The very first must be one that takes
+ * the whole value.
+ */
 function arkTypeOutlineOf({ json, internal }: ArkType): SchemaOutline {
-  const morphs = internal.references.flatMap(({ morphs = [] }) => morphs);
-  return listOf("pipe", [...morphs.filter((morph) => !("~standard" in morph)), json]);
+  const morphsOf = ({ morphs = [] }: ArkMorphs): object[] =>
+    morphs.filter((morph) => !("~standard" in morph));
+  const [first = (value: unknown): unknown => value] = morphsOf(internal);
+  return listOf("pipe", [first, ...internal.references.flatMap(morphsOf), json]);
 }
 
 function arkOutlineOf(node: ArkNode): SchemaOutline {

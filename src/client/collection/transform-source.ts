@@ -9,21 +9,33 @@ export interface TransformSource {
   readonly discarded: readonly string[];
 }
 
-const stringOrComment = /("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`(?:[^`\\]|\\.)*`)|\/\/.*|\/\*[\s\S]*?\*\//g;
+const stringOrComment =
+  /("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`(?:[^`\\]|\\.)*`)|(?<!\\)\/\/.*|\/\*[\s\S]*?\*\//g;
 /** Matches `o.name`, `o["name"]` and `"name" in o`. */
 const access = /(?<!\.)\.([\w$]+)|[\w$\]).]\[["'`]([^"'`]+)["'`]\]|["']([^"']+)["']\s*in\b/g;
-/** Matches a destructuring pattern before `=`, or as the only parameter. */
-const pattern = /\{([^{}]*)\}(?=\s*=[^=]|\s*\)\s*(?:=>|\{))/g;
+/** Matches each name that may belong to a destructuring pattern. */
+const listed = /[{,]\s*["']?([\w$-]+)["']?\s*(?=[,}=]|:(?!\s*(?:undefined|void 0)\b))/g;
+const parameter = /^(?:function\b[^(]*)?\(?\s*(?:\{(?<fields>[^{}]*)\}|(?<variable>[\w$]+))/;
+const assignment = /\{(?<fields>[^{}]*)\}\s*=\s*(?<variable>[\w$]+)\s*[;\n]/;
 
 export function transformSourceOf(transform: object): TransformSource {
   const code = `${transform}`.replace(stringOrComment, "$1").replace(/\bdelete [^\s;,)}]+/g, "");
+  const discarded = discardedIn(code);
+  const used = [...code.matchAll(access), ...code.matchAll(listed)].map(
+    ([, ...names]) => names.find(Boolean)!,
+  );
+  return { used: used.filter((name) => !discarded.includes(name)), discarded };
+}
+
+/** Only one pattern may get the input. Otherwise a function that is called could read the field. */
+function discardedIn(code: string): string[] {
   const words = Map.groupBy(code.match(/[\w$]+/g) ?? [], (word) => word);
-  const used = Array.from(code.matchAll(access), ([, ...names]) => names.find(Boolean)!);
-  const discarded: string[] = [];
-  for (const [, fields] of code.matchAll(pattern))
-    for (const field of fields!.split(",")) {
-      const [, name, variable = name] = /^\s*["']?([\w$-]+)["']?\s*(?::\s*([\w$]+))?/.exec(field) ?? [];
-      if (name !== undefined) (words.get(variable!)?.length === 1 ? discarded : used).push(name);
-    }
-  return { used, discarded };
+  const countOf = (word = ""): number | undefined => words.get(word)?.length;
+  const [input, later] = [parameter.exec(code)?.groups, assignment.exec(code)?.groups];
+  const isOnlyUse = later?.["variable"] === input?.["variable"] && countOf(input?.["variable"]) === 2;
+  const fields = input?.["fields"] ?? (isOnlyUse ? later!["fields"]! : "");
+  return fields.split(",").flatMap((field) => {
+    const [, name, variable = name] = /^\s*([\w$]+)\s*(?::\s*([\w$]+))?\s*$/.exec(field) ?? [];
+    return countOf(name) === 1 && countOf(variable) === 1 ? name! : [];
+  });
 }

@@ -189,6 +189,11 @@ function withoutPassword(value) {
 }
 const omit = (value, names) =>
   Object.fromEntries(Object.entries(value).filter(([name]) => !names.includes(name)));
+const nickOf = (value) => value.nick ?? value.payload;
+function withHelper(value) {
+  const { nick, payload, ...rest } = value;
+  return { ...rest, nick: nickOf(value) };
+}
 function migrate(value) {
   const own = { ...value };
   return own.payload ? own : { nick: own.nick.toLowerCase() };
@@ -288,6 +293,14 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
       moved: [behind(unwrap, open), { data: body }],
       collected: [behind(({ nick, ...extra }) => ({ nick, extra }), object({ extra: record(any) }))],
       version: [behind(copy, user), { nick: "al", schema_version: 2 }],
+      readByHelper: [behind(withHelper, user)],
+      readInPattern: [
+        behind(
+          (value) => [copy(value)].map(({ nick, payload }, at) => ({ nick: nick ?? payload + at }))[0],
+          user,
+        ),
+      ],
+      consumed: [behind((value) => ({ nick: nickOf(copy(value)) }), user)],
       readInCopy: [behind(migrate, user)],
       filtered: [
         behind((all) => ({ nick: `${Object.values(all).filter((each) => each.on).length}` }), user),
@@ -320,6 +333,24 @@ test(
       await logins.put(kind, { kind, password: "p" });
       expect(await client.getJson(`a/${kind}`)).toEqual(kind === "sso" ? { kind } : { kind, password: "p" });
     }
+  }),
+);
+
+test(
+  "a preprocess gets no nested object, and a morph of a string no object",
+  onStage(async ({ client }) => {
+    const seen = [];
+    const note = (value) => seen.push(value) && value;
+    const address = z.object({ zip_code: z.string() }).transform((value) => value.zip_code);
+    await client
+      .collection("a/", z.preprocess(note, z.object({ address })))
+      .put("1", { address: { zip_code: "1" } });
+    expect(seen.splice(0).filter((value) => "zip_code" in value)).toEqual([]);
+    const tagged = type({ tag: type("string").pipe(note), user_id: "string" }).pipe((value) => ({
+      id: value.user_id,
+    }));
+    await client.collection("b/", tagged).put("1", { tag: "a", user_id: "1" });
+    expect([...new Set(seen)]).toEqual(["a"]);
   }),
 );
 
