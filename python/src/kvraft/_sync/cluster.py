@@ -100,7 +100,9 @@ class Cluster:
                 try:
                     return self._attempt(call, server, attempts // len(self._servers))
                 except (NoAnswer, _Repeat) as failure:
-                    failures[server] = failure
+                    # An attempt that the deadline has cut short says less than the one before.
+                    if server not in failures or now() < call.deadline:
+                        failures[server] = failure
                     if not (request.waits and call.silent):
                         self.leave(server)
                 if all(isinstance(failures.get(each), Unusable) for each in self._servers):
