@@ -1,6 +1,6 @@
 /** Looks up the fields of one value in the outline of a schema. */
 
-import { type Json, partOf } from "../json-values.ts";
+import { isContainer, type Json, partOf } from "../json-values.ts";
 import type { StandardSchema } from "./schema.ts";
 import { type ObjectOutline, type Part, type SchemaOutline, schemaOutlineOf } from "./schema-outline.ts";
 
@@ -13,6 +13,7 @@ type Verdict = (typeof verdicts)[number];
 
 interface Search {
   readonly name: string;
+  readonly path: readonly string[];
   /** The object that has the field. */
   readonly holder: Json | undefined;
   /** Only this transform gets the object as it was given, so no other is called with it. */
@@ -30,6 +31,7 @@ interface Result {
   readonly isCopy: boolean;
   /** The spellings of the fields that it has put inside another field. */
   readonly collected: ReadonlySet<string>;
+  readonly value: Json | undefined;
 }
 
 /** A migration may read it in a function that it calls, and may need it only for other values. */
@@ -46,6 +48,8 @@ export class DeclaredNames {
   readonly #anywhere = new Map<string, Search["anywhere"]>();
   /** By transform and by object. */
   readonly #results = new Map<Part, Map<Json | undefined, Result>>();
+  /** By each object that a transform has returned, whether it has no new field. */
+  readonly #isRenaming = new Map<Json | undefined, boolean>();
   readonly #spellings = new Map<string, string>();
 
   constructor(schema: StandardSchema, value: Json) {
@@ -62,6 +66,7 @@ export class DeclaredNames {
     if (versionSpelling.test(spellingOf(name))) return false;
     const search: Search = {
       name,
+      path,
       holder: path.reduce<Json | undefined>(partOf, this.#value),
       depth: 0,
       byDepth: new Map(),
@@ -75,7 +80,7 @@ export class DeclaredNames {
   isDiscarded(name: string): boolean {
     return this.#outlines
       .values()
-      .some((outline) => outline.kind === "transform" && outline.discarded.includes(name));
+      .some((outline) => "discarded" in outline && outline.discarded.includes(name));
   }
 
   /** Without a `path`, it looks at each depth. */
@@ -97,13 +102,11 @@ export class DeclaredNames {
     switch (outline.kind) {
       case "any":
         return "passed";
-      case "transform": {
+      case "morph":
+      case "transform":
         if (outline.used.some((name) => this.#isSameName(name, search.name))) return "declared";
-        search.firstTransform ??= part;
-        if (path?.length !== 0 || part !== search.firstTransform) return "passed";
-        const { isCopy, collected } = this.#resultOf(part, search.holder);
-        return isCopy && !collected.has(spellingOf(search.name)) ? "passed" : "declared";
-      }
+        if (outline.kind === "morph" || path === undefined) return "passed";
+        return this.#onlyCopies(search, part, path, outline.hasCall) ? "passed" : "declared";
       case "scalar":
         return "absent";
       case "opaque":
@@ -126,16 +129,32 @@ export class DeclaredNames {
   }
 
   #pipeVerdictOf(search: Search, steps: readonly Part[], path?: readonly string[]): Verdict {
-    let isAccepted = false;
-    for (const step of steps) {
-      const verdict = this.#verdictOf(search, step, path);
-      if (verdict !== "passed") return verdict;
-      const { kind } = this.#outlineOf(step);
-      // A record has accepted the field, and an untested transform may only hide it.
-      if (isAccepted && kind === "transform" && step !== search.firstTransform) return "declared";
-      isAccepted ||= kind !== "any" && kind !== "transform";
-    }
-    return "passed";
+    const found = steps.values().map((step) => this.#verdictOf(search, step, path));
+    return found.find((verdict) => verdict !== "passed") ?? "passed";
+  }
+
+  /** `path` leads from the input of the transform to the object that has the field. */
+  #onlyCopies(search: Search, transform: Part, path: readonly string[], hasCall: boolean): boolean {
+    search.firstTransform ??= transform;
+    if (transform !== search.firstTransform) return false;
+    const input = search.path
+      .slice(0, search.path.length - path.length)
+      .reduce<Json | undefined>(partOf, this.#value);
+    const { isCopy, collected, value } = this.#resultOf(transform, input);
+    if (path.length === 0 && (!isCopy || collected.has(spellingOf(search.name)))) return false;
+    if (!hasCall) return true;
+    // A function that it calls may have computed a new field from this one.
+    const nameIn = (object: Json | undefined, name: string): string | undefined =>
+      partOf(object, name) !== undefined
+        ? name
+        : Object.keys(object ?? {}).find((own) => this.#isSameName(own, name));
+    const result = path.reduce((object, step) => partOf(object, nameIn(object, step) ?? step), value);
+    const isKnown = (name: string): boolean =>
+      spellingOf(name) === unknownName || nameIn(search.holder, name) !== undefined;
+    return this.#isRenaming.getOrInsertComputed(
+      result,
+      () => !isContainer(result) || Object.keys(result).every(isKnown),
+    );
   }
 
   #resultOf(transform: Part, holder: Json | undefined): Result {
@@ -193,17 +212,20 @@ function firstOf(found: readonly Verdict[]): Verdict {
 function transformResultOf(transform: Part, value: Json | undefined): Result {
   try {
     const given = new Map(Object.entries(value!).map(([name, part]) => [spellingOf(name), part]));
-    const input = { ...structuredClone(value as object), [unknownName]: "" };
-    const fields = Object.entries((transform as (value: unknown) => object)(input));
+    const input = structuredClone(value as object);
+    if (!Array.isArray(input)) Object.assign(input, { [unknownName]: unknownName });
+    const result = (transform as (value: unknown) => Json)(input);
+    const fields = Object.entries(result!);
     const collected = fields.flatMap(([name, part]) => [
       ...spellingsIn(part).difference(spellingsIn(given.get(spellingOf(name)))),
     ]);
     return {
       isCopy: fields.some(([name]) => spellingOf(name) === unknownName),
       collected: new Set(collected),
+      value: result,
     };
   } catch {
-    return { isCopy: false, collected: new Set() };
+    return { isCopy: false, collected: new Set(), value: undefined };
   }
 }
 

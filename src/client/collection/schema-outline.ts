@@ -10,7 +10,8 @@ export type SchemaOutline =
   | { readonly kind: "any" | "opaque" }
   /** With `literals`, it accepts only those values. */
   | { readonly kind: "scalar"; readonly literals?: readonly unknown[] }
-  | ({ readonly kind: "transform" } & TransformSource)
+  /** A `morph` is a function of ArkType whose position is unknown, so it is never called. */
+  | ({ readonly kind: "transform" | "morph" } & TransformSource)
   | ObjectOutline
   /** The parts are the items of an array, the steps of a pipe, or the members of a union or an intersection. */
   | { readonly kind: "array" | "pipe" | "union"; readonly parts: readonly Part[] };
@@ -93,7 +94,7 @@ interface ArkField {
 /** Both are also nodes of ArkType. */
 const anyPart: Part = "object";
 const opaquePart: Part = "opaque";
-const scalarType = /^(string|number|boolean|bigint|date|null|undefined|enum|nativeenum|picklist|never)$/;
+const scalarType = /^(string|number|boolean|bigint|date|null|undefined|nativeenum|never)$/;
 
 export function schemaOutlineOf(part: Part): SchemaOutline {
   try {
@@ -102,6 +103,8 @@ export function schemaOutlineOf(part: Part): SchemaOutline {
     if (standard?.vendor === "zod" || standard?.vendor === "valibot")
       return definedOutlineOf(definitionOf(part));
     if (standard !== undefined) return { kind: "opaque" };
+    if (typeof part === "object" && "morph" in part)
+      return { kind: "morph", ...transformSourceOf(part.morph as object) };
     if (typeof part !== "function") return arkOutlineOf(part as ArkNode);
     return { kind: "transform", ...transformSourceOf(part) };
   } catch {
@@ -156,6 +159,12 @@ function definedOutlineOf(definition: Definition): SchemaOutline {
       return listOf("pipe", [getter!.length === 0 ? getter!() : opaquePart]);
     case "literal":
       return { kind: "scalar", literals: definition.values ?? [definition.literal ?? definition.value] };
+    case "enum":
+    case "picklist":
+      return {
+        kind: "scalar",
+        literals: definition.values ?? definition.options ?? Object.values(definition.entries!),
+      };
     case "any":
     case "unknown":
       return { kind: "any" };
@@ -187,15 +196,12 @@ function objectOutlineOf({ type, shape, entries, unknownKeys, catchall, rest }: 
   };
 }
 
-/**
- * The `json` of a type only names its morphs, so all of them count as coming first. The very first must be one that takes
- * the whole value.
- */
+/** The `json` of a type only names its morphs, so all of them count as coming first. */
 function arkTypeOutlineOf({ json, internal }: ArkType): SchemaOutline {
   const morphsOf = ({ morphs = [] }: ArkMorphs): object[] =>
     morphs.filter((morph) => !("~standard" in morph));
-  const [first = (value: unknown): unknown => value] = morphsOf(internal);
-  return listOf("pipe", [first, ...internal.references.flatMap(morphsOf), json]);
+  const all = internal.references.flatMap(morphsOf).map((morph) => ({ morph }));
+  return listOf("pipe", [...all, ...morphsOf(internal), json]);
 }
 
 function arkOutlineOf(node: ArkNode): SchemaOutline {

@@ -7,6 +7,8 @@ export interface TransformSource {
   readonly used: readonly string[];
   /** As `password` in `({ password, ...rest }) => rest`. */
   readonly discarded: readonly string[];
+  /** Whether it gives a variable to a function, which may use any field. */
+  readonly hasCall: boolean;
 }
 
 const stringOrComment =
@@ -16,7 +18,11 @@ const access = /(?<!\.)\.([\w$]+)|[\w$\]).]\[["'`]([^"'`]+)["'`]\]|["']([^"']+)[
 /** Matches each name that may belong to a destructuring pattern. */
 const listed = /[{,]\s*["']?([\w$-]+)["']?\s*(?=[,}=]|:(?!\s*(?:undefined|void 0)\b))/g;
 const parameter = /^(?:function\b[^(]*)?\(?\s*(?:\{(?<fields>[^{}]*)\}|(?<variable>[\w$]+))/;
-const assignment = /\{(?<fields>[^{}]*)\}\s*=\s*(?<variable>[\w$]+)\s*[;\n]/;
+const assignment = /\{(?<fields>[^{}]*)\}\s*=\s*(?<variable>[\w$]+)\s*(?:[;\n]|\?\?|\|\|)/;
+/** These uses of a variable read none of its fields. */
+const guard =
+  /(?:\btypeof |!|\bisArray\()[\w$]+(?![\w$(.])|\breturn [\w$]+(?=\s*[;\n}])|[\w$]+\s*[!=]==?\s*null\b/g;
+const call = /(?<!\b(?:function|if)\b\s*[\w$]*)[\w$]\(\s*(?:[a-zA-Z_$]|\{\s*\.\.\.)/;
 
 export function transformSourceOf(transform: object): TransformSource {
   const code = `${transform}`.replace(stringOrComment, "$1").replace(/\bdelete [^\s;,)}]+/g, "");
@@ -24,18 +30,23 @@ export function transformSourceOf(transform: object): TransformSource {
   const used = [...code.matchAll(access), ...code.matchAll(listed)].map(
     ([, ...names]) => names.find(Boolean)!,
   );
-  return { used: used.filter((name) => !discarded.includes(name)), discarded };
+  return {
+    used: used.filter((name) => !discarded.includes(name)),
+    discarded,
+    hasCall: call.test(code.replace(guard, "")),
+  };
 }
 
 /** Only one pattern may get the input. Otherwise a function that is called could read the field. */
 function discardedIn(code: string): string[] {
-  const words = Map.groupBy(code.match(/[\w$]+/g) ?? [], (word) => word);
-  const countOf = (word = ""): number | undefined => words.get(word)?.length;
+  const reading = Map.groupBy(code.replace(guard, "").match(/[\w$]+/g) ?? [], (word) => word);
+  const countOf = (word = ""): number | undefined => reading.get(word)?.length;
+  const all = Object.groupBy(code.match(/[\w$]+/g) ?? [], (word) => word);
   const [input, later] = [parameter.exec(code)?.groups, assignment.exec(code)?.groups];
   const isOnlyUse = later?.["variable"] === input?.["variable"] && countOf(input?.["variable"]) === 2;
   const fields = input?.["fields"] ?? (isOnlyUse ? later!["fields"]! : "");
   return fields.split(",").flatMap((field) => {
     const [, name, variable = name] = /^\s*([\w$]+)\s*(?::\s*([\w$]+))?\s*$/.exec(field) ?? [];
-    return countOf(name) === 1 && countOf(variable) === 1 ? name! : [];
+    return name !== undefined && [name, variable].every((word) => all[word!]?.length === 1) ? name : [];
   });
 }

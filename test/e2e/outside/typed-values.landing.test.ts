@@ -260,6 +260,9 @@ test.each(Object.keys(forms))("a field that a preprocess only copies is not stor
       afterRecord: [between(record(any), copy, user)],
       deleted: [behind(withoutPassword, user)],
       discarded: [behind(({ password, ...rest }) => rest, user)],
+      filtered: [
+        behind((value) => Object.fromEntries(Object.entries(value).filter(([, part]) => part !== "")), user),
+      ],
       omitted: [behind((value) => omit(value, ["password"]), user)],
       besideBuilt: [behind((value) => ({ meta: {}, ...value }), object({ meta: record(any) }))],
       besideRecord: [behind(copy, object({ meta: record(any) })), (body) => ({ ...body, meta: {} })],
@@ -301,6 +304,13 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
         ),
       ],
       consumed: [behind((value) => ({ nick: nickOf(copy(value)) }), user)],
+      chained: [
+        behind(
+          copy,
+          behind((value) => ({ nick: nickOf(value) }), user),
+        ),
+      ],
+      computed: [behind((value) => ({ ...value, name: nickOf(copy(value)) }), user)],
       readInCopy: [behind(migrate, user)],
       filtered: [
         behind((all) => ({ nick: `${Object.values(all).filter((each) => each.on).length}` }), user),
