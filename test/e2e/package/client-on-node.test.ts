@@ -71,7 +71,8 @@ test("the client and the cluster Level use only the JavaScript of Node.js 26, an
   const config = {
     extends: join(root, "tsconfig.json"),
     compilerOptions: {
-      lib: ["es2025"],
+      // Node.js 26 has only parts of ES2026.
+      lib: ["es2025", "es2026.collection"],
       types: ["node"],
       typeRoots: [join(root, "node_modules/@types")],
     },
