@@ -57,7 +57,7 @@ def missing(key: Key) -> Condition:
 
 
 def value(key: Key, operator: Operator, operand: Value) -> Condition:
-    """Compares the key's value byte by byte. Use `number` for numbers."""
+    """Compares the value byte by byte. `<` and `>` refuse an operand that is a number: use `number`."""
     return compare("value", key, operator, operandHex=bytes_of(operand).hex())
 
 
