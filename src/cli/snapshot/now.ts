@@ -76,7 +76,7 @@ async function awaitBackup(
   timeoutMs: number,
 ): Promise<string> {
   const unfinished = (code: string, cause: string): KVError =>
-    new KVError("unknown", code, `The backup is not stored yet, and the cluster keeps trying: ${cause}`);
+    new KVError("unknown", code, `The backup may not be stored yet, and the cluster keeps trying: ${cause}`);
   const failures = new Map(before.map(({ nodeId, backup }) => [nodeId, backup!.failures]));
   for (const { address, backup } of before)
     if (backup!.problem !== undefined)
@@ -86,7 +86,12 @@ async function awaitBackup(
   using _progress = showElapsed(context.stderr, () => "backing up");
   for (const endMs = performance.now() + timeoutMs; ;) {
     await Bun.sleep(askEveryMs);
-    const name = await client.requestedBackup(false);
+    const name = await client.requestedBackup(false).catch((error: unknown) => {
+      // The request stands, so "not done" would be untrue.
+      throw error instanceof KVError && error.outcome === "not-done"
+        ? unfinished(error.code, error.message)
+        : error;
+    });
     if (name !== "") return name;
     for (const { nodeId, address, backup } of backingUp(await client.status()))
       if (backup!.failures > failures.getOrInsert(nodeId, backup!.failures) && backup!.problem !== undefined)

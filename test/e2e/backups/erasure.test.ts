@@ -3,9 +3,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "../../support/processes/binary.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
-import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { awaitSaved } from "./saved.ts";
 
 afterAll(cleanUp);
@@ -72,4 +72,17 @@ test("snapshot now waits for a server that is slower than its status may be", as
   await Bun.sleep(2_500);
   cluster.servers[0].signal("SIGCONT");
   expect(await now).toMatchObject({ code: 0 });
+});
+
+test("snapshot now does not call its request undone when the server ends during the wait", async () => {
+  const to = join(temporaryDirectory(), "backups");
+  writeFileSync(to, "a file is in the way");
+  await using cluster = await Cluster.start({ nodes: 1, backup: { to } });
+  await cluster.cli(["snapshot", "now", patiently]);
+  const command = [binary, "-e", cluster.endpoints, "snapshot", "now"];
+  const now = track(Bun.spawn(command, { env: cleanEnvironment(), stderr: "pipe" }));
+  // After a failed backup, the command says that it waits, once it has made its request.
+  expect(Buffer.from((await now.stderr.getReader().read()).value).toString()).toContain("the next attempt");
+  await cluster.kill9(0);
+  expect(await now.exited).toBe(5);
 });
