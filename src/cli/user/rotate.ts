@@ -28,7 +28,7 @@ export const userRotateCommand = defineCommand({
     "Draws a second password, and prints a URL with it. Both passwords work until --finish, so running clients keep",
     "their watches, leases and locks. Give the URL to all of the user's applications before you finish.",
     "kvraft user show lists who has used the older password. At a terminal, --finish prints that list and asks, unless",
-    "all members were asked and saw no use. It never asks in a script.",
+    "all members were asked and saw no use. With --yes, or when a script calls it, it does not ask.",
     "",
     exitStatusOfChange,
   ].join("\n"),
