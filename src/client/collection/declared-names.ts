@@ -1,6 +1,6 @@
 /** Looks up the fields of one value in the outline of a schema. */
 
-import { isContainer, type Json, partOf } from "../json-values.ts";
+import { type Json, partOf } from "../json-values.ts";
 import type { StandardSchema } from "./schema.ts";
 import { type ObjectOutline, type Part, type SchemaOutline, schemaOutlineOf } from "./schema-outline.ts";
 
@@ -31,7 +31,6 @@ interface Result {
   readonly isCopy: boolean;
   /** The spellings of the fields that it has put inside another field. */
   readonly collected: ReadonlySet<string>;
-  readonly value: Json | undefined;
 }
 
 /** A migration may read it in a function that it calls, and may need it only for other values. */
@@ -48,8 +47,6 @@ export class DeclaredNames {
   readonly #anywhere = new Map<string, Search["anywhere"]>();
   /** By transform and by object. */
   readonly #results = new Map<Part, Map<Json | undefined, Result>>();
-  /** By each object that a transform has returned, whether it has no new field. */
-  readonly #isRenaming = new Map<Json | undefined, boolean>();
   readonly #spellings = new Map<string, string>();
 
   constructor(schema: StandardSchema, value: Json) {
@@ -105,8 +102,10 @@ export class DeclaredNames {
       case "morph":
       case "transform":
         if (outline.used.some((name) => this.#isSameName(name, search.name))) return "declared";
-        if (outline.kind === "morph" || path === undefined) return "passed";
-        return this.#onlyCopies(search, part, path, outline.hasCall) ? "passed" : "declared";
+        if (outline.kind === "morph" || path === undefined)
+          return outline.passesField ? "declared" : "passed";
+        if (outline.passesField && path.length > 0) return "declared";
+        return this.#onlyCopies(search, part, path) ? "passed" : "declared";
       case "scalar":
         return "absent";
       case "opaque":
@@ -134,27 +133,12 @@ export class DeclaredNames {
   }
 
   /** `path` leads from the input of the transform to the object that has the field. */
-  #onlyCopies(search: Search, transform: Part, path: readonly string[], hasCall: boolean): boolean {
+  #onlyCopies(search: Search, transform: Part, path: readonly string[]): boolean {
     search.firstTransform ??= transform;
     if (transform !== search.firstTransform) return false;
-    const input = search.path
-      .slice(0, search.path.length - path.length)
-      .reduce<Json | undefined>(partOf, this.#value);
-    const { isCopy, collected, value } = this.#resultOf(transform, input);
-    if (path.length === 0 && (!isCopy || collected.has(spellingOf(search.name)))) return false;
-    if (!hasCall) return true;
-    // A function that it calls may have computed a new field from this one.
-    const nameIn = (object: Json | undefined, name: string): string | undefined =>
-      partOf(object, name) !== undefined
-        ? name
-        : Object.keys(object ?? {}).find((own) => this.#isSameName(own, name));
-    const result = path.reduce((object, step) => partOf(object, nameIn(object, step) ?? step), value);
-    const isKnown = (name: string): boolean =>
-      spellingOf(name) === unknownName || nameIn(search.holder, name) !== undefined;
-    return this.#isRenaming.getOrInsertComputed(
-      result,
-      () => !isContainer(result) || Object.keys(result).every(isKnown),
-    );
+    if (path.length > 0) return true;
+    const { isCopy, collected } = this.#resultOf(transform, search.holder);
+    return isCopy && !collected.has(spellingOf(search.name));
   }
 
   #resultOf(transform: Part, holder: Json | undefined): Result {
@@ -222,10 +206,9 @@ function transformResultOf(transform: Part, value: Json | undefined): Result {
     return {
       isCopy: fields.some(([name]) => spellingOf(name) === unknownName),
       collected: new Set(collected),
-      value: result,
     };
   } catch {
-    return { isCopy: false, collected: new Set(), value: undefined };
+    return { isCopy: false, collected: new Set() };
   }
 }
 

@@ -103,10 +103,10 @@ export function schemaOutlineOf(part: Part): SchemaOutline {
     if (standard?.vendor === "zod" || standard?.vendor === "valibot")
       return definedOutlineOf(definitionOf(part));
     if (standard !== undefined) return { kind: "opaque" };
-    if (typeof part === "object" && "morph" in part)
-      return { kind: "morph", ...transformSourceOf(part.morph as object) };
-    if (typeof part !== "function") return arkOutlineOf(part as ArkNode);
-    return { kind: "transform", ...transformSourceOf(part) };
+    const isMorph = typeof part === "object" && "morph" in part;
+    if (!isMorph && typeof part !== "function") return arkOutlineOf(part as ArkNode);
+    const source = transformSourceOf(isMorph ? (part.morph as object) : part);
+    return source === undefined ? { kind: "opaque" } : { kind: isMorph ? "morph" : "transform", ...source };
   } catch {
     // The getter of a lazy schema may need the value.
     return { kind: "opaque" };

@@ -7,8 +7,8 @@ export interface TransformSource {
   readonly used: readonly string[];
   /** As `password` in `({ password, ...rest }) => rest`. */
   readonly discarded: readonly string[];
-  /** Whether it gives a variable to a function, which may use any field. */
-  readonly hasCall: boolean;
+  /** Whether it gives a field to a function, which may use any part of that field. */
+  readonly passesField: boolean;
 }
 
 const stringOrComment =
@@ -22,10 +22,30 @@ const assignment = /\{(?<fields>[^{}]*)\}\s*=\s*(?<variable>[\w$]+)\s*(?:[;\n]|\
 /** These uses of a variable read none of its fields. */
 const guard =
   /(?:\btypeof |!|\bisArray\()[\w$]+(?![\w$(.])|\breturn [\w$]+(?=\s*[;\n}])|[\w$]+\s*[!=]==?\s*null\b/g;
-const call = /(?<!\b(?:function|if)\b\s*[\w$]*)[\w$]\(\s*(?:[a-zA-Z_$]|\{\s*\.\.\.)/;
+/** These keywords and functions stand before a bracket, and single out no field. */
+const harmless = new RegExp(
+  [
+    /\bfunction\b\s*[\w$]*|(?<!\.)\b(?:if|for|while|switch|return|typeof|const|let|var|of|in)\b/,
+    /\b(?:(?:Object|JSON|Array)\.\w+|structuredClone|String|Number|Boolean|omit\)?)(?=\()/,
+    /\.(?:includes|startsWith|endsWith|replace|replaceAll|split|slice|join)\((?:\/(?:\\.|[^/])+\/)?/,
+    /\.(?:map|flatMap|filter|forEach|reduce)(?=\(\s*(?:\([^()]*\)|[\w$]+)\s*=>)/,
+  ]
+    .map(({ source }) => source)
+    .join("|"),
+  "g",
+);
+const callWithField = /(?<=[\w$)\].]\s*\()(?<variable>[\w$]+)\??\.[\w$]+(?=\))/g;
+/** Matches a call with arguments, a read of `o[name]`, a bound function, and a name that `\w` cannot match. */
+const unreadable =
+  /[\w$)\].]\s*\((?!\))|[\w$)\].]\[[a-zA-Z_$][^\]]*\](?!\s*=[^=])|\[native code\]|[^\t-~]|\\[ux]/;
 
-export function transformSourceOf(transform: object): TransformSource {
+/** Returns undefined if the transform may use a field that its source text does not name. */
+export function transformSourceOf(transform: object): TransformSource | undefined {
   const code = `${transform}`.replace(stringOrComment, "$1").replace(/\bdelete [^\s;,)}]+/g, "");
+  const input = parameter.exec(code)?.groups?.["variable"];
+  const calls = code.replace(harmless, ";");
+  const otherCalls = calls.replace(callWithField, (field, variable) => (variable === input ? "" : field));
+  if (unreadable.test(otherCalls)) return undefined;
   const discarded = discardedIn(code);
   const used = [...code.matchAll(access), ...code.matchAll(listed)].map(
     ([, ...names]) => names.find(Boolean)!,
@@ -33,7 +53,7 @@ export function transformSourceOf(transform: object): TransformSource {
   return {
     used: used.filter((name) => !discarded.includes(name)),
     discarded,
-    hasCall: call.test(code.replace(guard, "")),
+    passesField: otherCalls !== calls,
   };
 }
 

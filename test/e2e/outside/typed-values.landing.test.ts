@@ -198,6 +198,13 @@ function migrate(value) {
   const own = { ...value };
   return own.payload ? own : { nick: own.nick.toLowerCase() };
 }
+function withFallback(value) {
+  const own = { ...value };
+  own.nick ??= own.payload;
+  return own;
+}
+const helpers = { withFallback, steps: [withFallback], aliases: ["payload"] };
+const lowered = (text) => text.toLowerCase();
 const zodForms = (z) => ({
   object: (shape) => z.object({ nick: z.string(), ...shape }),
   any: z.unknown(),
@@ -264,6 +271,20 @@ test.each(Object.keys(forms))("a field that a preprocess only copies is not stor
         behind((value) => Object.fromEntries(Object.entries(value).filter(([, part]) => part !== "")), user),
       ],
       omitted: [behind((value) => omit(value, ["password"]), user)],
+      normalized: [behind((value) => ({ ...value, nick: `${value.nick}`.trim() }), user)],
+      cloned: [behind((value) => structuredClone(value), user)],
+      reparsed: [behind((value) => JSON.parse(JSON.stringify(value)), user)],
+      camelCase: [
+        behind((value) => {
+          const own = {};
+          for (const [name, part] of Object.entries(value))
+            own[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] = part;
+          return own;
+        }, user),
+      ],
+      ...(library !== "arktype" && {
+        fieldToHelper: [behind((value) => ({ ...value, nick: lowered(value.nick) }), user)],
+      }),
       besideBuilt: [behind((value) => ({ meta: {}, ...value }), object({ meta: record(any) }))],
       besideRecord: [behind(copy, object({ meta: record(any) })), (body) => ({ ...body, meta: {} })],
       moved: [behind(unwrap, user), (data) => ({ data })],
@@ -312,6 +333,37 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
       ],
       computed: [behind((value) => ({ ...value, name: nickOf(copy(value)) }), user)],
       readInCopy: [behind(migrate, user)],
+      readInCopyOfHelper: [behind((value) => withFallback(value), user)],
+      // As TypeScript compiles the call of an imported function to CommonJS.
+      imported: [
+        behind(new Function("helpers", "return (v) => (0, helpers.withFallback)(v)")(helpers), user),
+      ],
+      bound: [behind(withFallback.bind(undefined), user)],
+      indexed: [behind((value) => helpers.steps[0]({ ...value }), user)],
+      mapped: [behind((value) => [value].map(withFallback)[0], user)],
+      computedName: [
+        behind((value) => {
+          const own = { ...value };
+          for (const alias of helpers.aliases) own.nick ??= own[alias];
+          return own;
+        }, user),
+      ],
+      notAscii: [
+        behind((value) => {
+          const own = { ...value };
+          own.nick ??= own.straße;
+          return own;
+        }, user),
+        { nick: "al", straße: "b" },
+      ],
+      nestedToHelper: [
+        behind((value) => ({ ...value, boss: withFallback(value.boss) }), object({ boss: user })),
+        { nick: "bo", boss: body },
+      ],
+      nestedHelper: [
+        object({ boss: behind((value) => withFallback(value), user) }),
+        { nick: "bo", boss: body },
+      ],
       filtered: [
         behind((all) => ({ nick: `${Object.values(all).filter((each) => each.on).length}` }), user),
         { a: { on: false } },
