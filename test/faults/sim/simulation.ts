@@ -684,6 +684,8 @@ export class Simulation implements Observer {
   /** In a sound and idle cluster, a lease and a key are gone within a second after their time. */
   #checkExpiry(core: readonly SimMachine[]): void {
     if (this.#holders.length === 0) return;
+    // A TTL follows the wall clocks, and the leader compares its time with them only once a second.
+    if (this.plan.incidents.some(({ kind }) => kind === "clock-jump")) this.#loop.runFor(2_000);
     const names = this.#holders[0]!.leaveBehind();
     this.#loop.until("a lease is granted", this.#calmMsMax, () => names.length > 0);
     this.#loop.until(
