@@ -33,7 +33,7 @@ interface Result {
   readonly collected: ReadonlySet<string>;
 }
 
-/** A migration may read it in a function that it calls, and may need it only for other values. */
+/** A later migration may need it. */
 const versionSpelling = /version$|^v$/;
 /** A function may build a recursive schema anew at each level. */
 const outlinesMax = 2000;

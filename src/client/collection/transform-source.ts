@@ -12,7 +12,7 @@ export interface TransformSource {
 }
 
 const stringOrComment =
-  /("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`(?:[^`\\]|\\.)*`)|(?<!\\)\/\/.*|\/\*[\s\S]*?\*\//g;
+  /("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`(?:[^`\\]|\\.)*`)|(?<=\s)\/\/.*|\/\*[\s\S]*?\*\//g;
 /** Matches `o.name`, `o["name"]` and `"name" in o`. */
 const access = /(?<!\.)\.([\w$]+)|[\w$\]).]\[["'`]([^"'`]+)["'`]\]|["']([^"']+)["']\s*in\b/g;
 /** Matches each name that may belong to a destructuring pattern. */
@@ -21,23 +21,31 @@ const parameter = /^(?:function\b[^(]*)?\(?\s*(?:\{(?<fields>[^{}]*)\}|(?<variab
 const assignment = /\{(?<fields>[^{}]*)\}\s*=\s*(?<variable>[\w$]+)\s*(?:[;\n]|\?\?|\|\|)/;
 /** These uses of a variable read none of its fields. */
 const guard =
-  /(?:\btypeof |!|\bisArray\()[\w$]+(?![\w$(.])|\breturn [\w$]+(?=\s*[;\n}])|[\w$]+\s*[!=]==?\s*null\b/g;
-/** These keywords and functions stand before a bracket, and single out no field. */
-const harmless = new RegExp(
-  [
-    /\bfunction\b\s*[\w$]*|(?<!\.)\b(?:if|for|while|switch|return|typeof|const|let|var|of|in)\b/,
-    /\b(?:(?:Object|JSON|Array)\.\w+|structuredClone|String|Number|Boolean|omit\)?)(?=\()/,
-    /\.(?:includes|startsWith|endsWith|replace|replaceAll|split|slice|join)\((?:\/(?:\\.|[^/])+\/)?/,
-    /\.(?:map|flatMap|filter|forEach|reduce)(?=\(\s*(?:\([^()]*\)|[\w$]+)\s*=>)/,
-  ]
-    .map(({ source }) => source)
-    .join("|"),
-  "g",
+  /(?:\btypeof |!|\bisArray\()[\w$]+(?![\w$(.])|\breturn [\w$]+(?=\s*[;\n}])|(?<![\w$])[\w$]+\s*[!=]==?\s*null\b/g;
+
+/** Keywords before a bracket, and functions that neither read a field of their argument nor rename it at will. */
+const harmless = anyOf(
+  /\bfunction\b\s*[\w$]*|(?<!\.)\b(?:if|switch|catch|return|typeof|const|let|var)\b/,
+  /\b(?:structuredClone|omit\)?|String|Number|Boolean|Date|Error|parseInt|parseFloat|isArray|Math\.\w+)(?=\()/,
+  /\bObject\.assign\(\{\}|\bJSON\.parse\(JSON\.stringify\([\w$]+\)\)|\bObject\.fromEntries\(\s*Object\.entries/,
+  /\.filter(?=\(\s*\(\[)/,
+  // Each entry keeps its name, or gets it in lower case or in camel case.
+  /\.map\(\s*\(\[(?<name>[\w$]+),\s*[\w$]+\]\)\s*=>\s*\[\s*\k<name>(?:,|\.toLowerCase\(\),|\.replace\(\/_\()/,
+  /\.(?:has|includes|startsWith|endsWith)\((?=[^,()]*\))|\.(?:replace|replaceAll|split|slice|join)\((?=["'/\d-])/,
 );
 const callWithField = /(?<=[\w$)\].]\s*\()(?<variable>[\w$]+)\??\.[\w$]+(?=\))/g;
-/** Matches a call with arguments, a read of `o[name]`, a bound function, and a name that `\w` cannot match. */
-const unreadable =
-  /[\w$)\].]\s*\((?!\))|[\w$)\].]\[[a-zA-Z_$][^\]]*\](?!\s*=[^=])|\[native code\]|[^\t-~]|\\[ux]/;
+const unreadable = anyOf(
+  // A call with arguments, a loop, or a bound function.
+  /[\w$)\].]\s*\((?!\))|\[native code\]/,
+  // A computed name.
+  /[\w$)\].]\[(?!\d+\]|"[^"]*"\]|'[^']*'\])|[{,]\s*\[[^\]]*\]\s*:|[^"'\s]\s*\bin\b/,
+  // A name that `\w` cannot match.
+  /[^\t-~]|\\[ux]/,
+);
+
+function anyOf(...patterns: readonly RegExp[]): RegExp {
+  return new RegExp(patterns.map(({ source }) => source).join("|"), "g");
+}
 
 /** Returns undefined if the transform may use a field that its source text does not name. */
 export function transformSourceOf(transform: object): TransformSource | undefined {
@@ -45,7 +53,7 @@ export function transformSourceOf(transform: object): TransformSource | undefine
   const input = parameter.exec(code)?.groups?.["variable"];
   const calls = code.replace(harmless, ";");
   const otherCalls = calls.replace(callWithField, (field, variable) => (variable === input ? "" : field));
-  if (unreadable.test(otherCalls)) return undefined;
+  if (otherCalls.search(unreadable) >= 0) return undefined;
   const discarded = discardedIn(code);
   const used = [...code.matchAll(access), ...code.matchAll(listed)].map(
     ([, ...names]) => names.find(Boolean)!,

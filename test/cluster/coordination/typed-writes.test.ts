@@ -567,7 +567,12 @@ test(
 );
 
 const camel = (value) =>
-  Object.fromEntries(Object.entries(value).map(([name, part]) => [name.replace("_a", "A"), part]));
+  Object.fromEntries(
+    Object.entries(value).map(([name, part]) => [
+      name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()),
+      part,
+    ]),
+  );
 const Admin = z.object({ id: z.number(), isAdmin: z.boolean().default(false) });
 
 test.each([

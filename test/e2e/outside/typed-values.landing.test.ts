@@ -204,6 +204,11 @@ function withFallback(value) {
   return own;
 }
 const helpers = { withFallback, steps: [withFallback], aliases: ["payload"] };
+class Sender {
+  get amount() {
+    return this.payload.amount;
+  }
+}
 const lowered = (text) => text.toLowerCase();
 const zodForms = (z) => ({
   object: (shape) => z.object({ nick: z.string(), ...shape }),
@@ -274,13 +279,16 @@ test.each(Object.keys(forms))("a field that a preprocess only copies is not stor
       normalized: [behind((value) => ({ ...value, nick: `${value.nick}`.trim() }), user)],
       cloned: [behind((value) => structuredClone(value), user)],
       reparsed: [behind((value) => JSON.parse(JSON.stringify(value)), user)],
-      camelCase: [
-        behind((value) => {
-          const own = {};
-          for (const [name, part] of Object.entries(value))
-            own[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] = part;
-          return own;
-        }, user),
+      assigned: [behind((value) => Object.assign({}, value), user)],
+      converted: [
+        behind((value) => ({ ...value, age: Math.max(0, Number.parseInt(value.age ?? "0", 10)) }), user),
+      ],
+      trimmed: [
+        behind(
+          (value) =>
+            Object.fromEntries(Object.entries(value).map(([name, part]) => [name, `${part}`.trim()])),
+          user,
+        ),
       ],
       ...(library !== "arktype" && {
         fieldToHelper: [behind((value) => ({ ...value, nick: lowered(value.nick) }), user)],
@@ -346,6 +354,43 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
           const own = { ...value };
           for (const alias of helpers.aliases) own.nick ??= own[alias];
           return own;
+        }, user),
+      ],
+      builtName: [behind((value) => ({ ...value, nick: value[`${value.use}load`] ?? value.nick }), user)],
+      builtInPattern: [
+        behind((value) => {
+          const { [value.use]: nick = value.nick, ...rest } = value;
+          return { ...rest, nick };
+        }, user),
+      ],
+      renamedIfUsed: [
+        behind(
+          (value) =>
+            Object.fromEntries(
+              Object.entries(value).map(([name, part]) => [name === value.use ? "nick" : name, part]),
+            ),
+          user,
+        ),
+      ],
+      looped: [
+        behind((value) => {
+          const own = { ...value };
+          for (const part of Object.values(own)) if (part.until < Date.now()) own.nick = "";
+          return own;
+        }, user),
+      ],
+      askedFor: [
+        behind((value) => {
+          const own = { ...value };
+          own.nick ??= Object.hasOwn(own, "payload") ? "sender" : "";
+          return own;
+        }, user),
+      ],
+      instance: [behind((value) => Object.assign(new Sender(), value), user)],
+      inUrl: [
+        behind((value) => {
+          const own = { ...value };
+          return { ...own, nick: `${own.isLinked ? `https://${own.payload}` : own.nick}` };
         }, user),
       ],
       notAscii: [
