@@ -105,6 +105,12 @@ export class DeclaredNames {
         if (outline.kind === "morph" || path === undefined)
           return outline.passesField ? "declared" : "passed";
         if (outline.passesField && path.length > 0) return "declared";
+        // It may put an object that it names in a second place.
+        if (
+          path.some((step) => outline.used.includes(step)) &&
+          this.#verdictOf(search, this.#schema) === "declared"
+        )
+          return "declared";
         return this.#onlyCopies(search, part, path) ? "passed" : "declared";
       case "scalar":
         return "absent";

@@ -12,11 +12,13 @@ export interface TransformSource {
 }
 
 const stringOrComment =
-  /("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`(?:[^`\\]|\\.)*`)|(?<=\s)\/\/.*|\/\*[\s\S]*?\*\//g;
+  /("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`(?:[^`\\]|\\.)*`)|(?<=\s)\/\/.*|(?<![\\/])\/\*[\s\S]*?\*\//g;
 /** Matches `o.name`, `o["name"]` and `"name" in o`. */
-const access = /(?<!\.)\.([\w$]+)|[\w$\]).]\[["'`]([^"'`]+)["'`]\]|["']([^"']+)["']\s*in\b/g;
+const access = /(?<!\.)\.([\w$]+)|(?<=[\w$\]).])\[["'`]([^"'`]+)["'`]\]|["']([^"']+)["']\s*in\b/g;
 /** Matches each name that may belong to a destructuring pattern. */
-const listed = /[{,]\s*["']?([\w$-]+)["']?\s*(?=[,}=]|:(?!\s*(?:undefined|void 0)\b))/g;
+const listed = /[{,]\s*(?:([\w$]+)|"([^"]+)"|'([^']+)')\s*(?=[,}=]|:(?!\s*(?:undefined|void 0)\b))/g;
+/** Matches `delete o.name`, and the names in `omit(o, ["name"])`. */
+const removal = /\bdelete [^\s;,)}]+|(?<=\bomit\)?\([\w$]+),[\s[]*(?:["'][\w$-]+["'][\s,\]]*)+(?=\))/g;
 const parameter = /^(?:function\b[^(]*)?\(?\s*(?:\{(?<fields>[^{}]*)\}|(?<variable>[\w$]+))/;
 const assignment = /\{(?<fields>[^{}]*)\}\s*=\s*(?<variable>[\w$]+)\s*(?:[;\n]|\?\?|\|\|)/;
 /** These uses of a variable read none of its fields. */
@@ -27,10 +29,11 @@ const guard =
 const harmless = anyOf(
   /\bfunction\b\s*[\w$]*|(?<!\.)\b(?:if|switch|catch|return|typeof|const|let|var)\b/,
   /\b(?:structuredClone|omit\)?|String|Number|Boolean|Date|Error|parseInt|parseFloat|isArray|Math\.\w+)(?=\()/,
-  /\bObject\.assign\(\{\}|\bJSON\.parse\(JSON\.stringify\([\w$]+\)\)|\bObject\.fromEntries\(\s*Object\.entries/,
+  /\bObject\.assign\(\s*\{\}|\bJSON\.parse\(JSON\.stringify\([\w$]+\)\)/,
+  /(?<=(?:=>|\breturn|\?|\.\.\.)\s*)Object\.fromEntries\(\s*Object\.entries/,
   /\.filter(?=\(\s*\(\[)/,
   // Each entry keeps its name, or gets it in lower case or in camel case.
-  /\.map\(\s*\(\[(?<name>[\w$]+),\s*[\w$]+\]\)\s*=>\s*\[\s*\k<name>(?:,|\.toLowerCase\(\),|\.replace\(\/_\()/,
+  /\.map\(\s*\(\[([\w$]+), ?[\w$]+\]\)\s*=>\s*\[\s*\1(?:,|\.toLowerCase\(\),|\.replace\(\/(?:_|\[[-_]+\])[^/$]+\/g,)/,
   /\.(?:has|includes|startsWith|endsWith)\((?=[^,()]*\))|\.(?:replace|replaceAll|split|slice|join)\((?=["'/\d-])/,
 );
 const callWithField = /(?<=[\w$)\].]\s*\()(?<variable>[\w$]+)\??\.[\w$]+(?=\))/g;
@@ -49,7 +52,7 @@ function anyOf(...patterns: readonly RegExp[]): RegExp {
 
 /** Returns undefined if the transform may use a field that its source text does not name. */
 export function transformSourceOf(transform: object): TransformSource | undefined {
-  const code = `${transform}`.replace(stringOrComment, "$1").replace(/\bdelete [^\s;,)}]+/g, "");
+  const code = `${transform}`.replace(stringOrComment, "$1").replace(removal, "");
   const input = parameter.exec(code)?.groups?.["variable"];
   const calls = code.replace(harmless, ";");
   const otherCalls = calls.replace(callWithField, (field, variable) => (variable === input ? "" : field));

@@ -279,6 +279,7 @@ test.each(Object.keys(forms))("a field that a preprocess only copies is not stor
       normalized: [behind((value) => ({ ...value, nick: `${value.nick}`.trim() }), user)],
       cloned: [behind((value) => structuredClone(value), user)],
       reparsed: [behind((value) => JSON.parse(JSON.stringify(value)), user)],
+      omittedAmong: [behind((value) => omit(value, ["pin", "password", "token"]), user)],
       assigned: [behind((value) => Object.assign({}, value), user)],
       converted: [
         behind((value) => ({ ...value, age: Math.max(0, Number.parseInt(value.age ?? "0", 10)) }), user),
@@ -392,6 +393,56 @@ test.each(Object.keys(forms))("a copied field that the schema accepts and hides 
           const own = { ...value };
           return { ...own, nick: `${own.isLinked ? `https://${own.payload}` : own.nick}` };
         }, user),
+      ],
+      quoted: [
+        behind(
+          (value) => {
+            const own = structuredClone(value);
+            if (own.meta["ends-at"] < Date.now()) own.nick = "";
+            return own;
+          },
+          object({ meta: user }),
+        ),
+        { nick: "bo", meta: { nick: "al", "ends-at": 1e15 } },
+      ],
+      quotedInPattern: [
+        behind((value) => {
+          const own = { ...value };
+          const { "Ends At": end } = own;
+          return { ...own, nick: end < Date.now() ? "" : own.nick };
+        }, user),
+        { nick: "al", "Ends At": 1e15 },
+      ],
+      sharedIfSame: [
+        behind(
+          (value) => {
+            const own = structuredClone(value);
+            if (own.isSame) own.deputy = own.boss;
+            return own;
+          },
+          object({ boss: user, deputy: lenient }),
+        ),
+        { nick: "bo", boss: body, deputy: body },
+      ],
+      suffix: [
+        behind(
+          (value) =>
+            Object.fromEntries(
+              Object.entries(value).map(([name, part]) => [name.replace(/_(de)$/, ""), part]),
+            ),
+          user,
+        ),
+        { nick_de: "bo", nick: "al" },
+      ],
+      collectedIfDue: [
+        behind(
+          (value) => ({
+            ...value,
+            due: Object.fromEntries(Object.entries(value).filter(([, at]) => at < Date.now())),
+          }),
+          object({ due: record(any) }),
+        ),
+        { nick: "al", tax: 1e15 },
       ],
       notAscii: [
         behind((value) => {
