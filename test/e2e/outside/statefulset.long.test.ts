@@ -466,7 +466,10 @@ describe.skipIf(network === undefined || !isThorough)(
       });
       await expect(upgrade({ replicas: 1 })).rejects.toThrow("no pod is Ready");
       const values = JSON.parse(await site.helm("get values safe -o json"));
-      await expect(site.sync(chart, { ...values, replicas: 1 })).rejects.toThrow("Cannot change the members");
+      // The outcome is "unknown" if an attempt has got no answer in time.
+      await expect(site.sync(chart, { ...values, replicas: 1 })).rejects.toThrow(
+        /change the members.*(no leader is known|waits to rejoin)/,
+      );
 
       await upgrade({ extraArgs: ["--force-new-cluster"] });
       const uids = [...site.kubelet.pods.values()].map(({ uid }) => uid);
