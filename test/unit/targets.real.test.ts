@@ -9,7 +9,7 @@ import { cleanUp, temporaryDirectory } from "../support/processes/processes.ts";
 afterAll(cleanUp);
 
 /** The `make` that runs these tests must not hand its settings down. */
-const env = { MAKEFLAGS: "", PART: "", ONLY: "" };
+const env = { MAKEFLAGS: "", PART: "", ONLY: "", FRESH: "" };
 
 async function filesOf(...words) {
   const commands = await outputOf(["make", "-n", ...words], { env });
