@@ -75,13 +75,13 @@ test-release: test-tools ## What .ci/run leaves out, by subject, and searches wi
 	@$(MAKE) $(AGAIN) --keep-going -j1 $(addprefix release-,$(or $(PART),$(RELEASE_PARTS)))
 test-results: $(STAMP) ## List the test files that have failed, were flaky or have not run on this commit
 	@$(BUN) test/results.ts
-sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
+sim: dist/console ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/faults/sim/main.ts
-sim-standby: $(STAMP) ## A standby in the simulator, of kvraft or with SOURCE=etcd. RUNS, FROM, SEED and TRACE as for sim
+sim-standby: dist/console ## A standby in the simulator, of kvraft or with SOURCE=etcd. RUNS, FROM, SEED and TRACE as for sim
 	@$(BUN) test/faults/sim/standby/main.ts
-traces: $(STAMP) ## A hash of each seed's trace, to compare before and after a restructuring: RUNS=200
+traces: dist/console ## A hash of each seed's trace, to compare before and after a restructuring: RUNS=200
 	@$(BUN) test/faults/sim/traces.ts
-canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate fault; rewrites its table
+canaries: dist/console ## How many seeds the simulator needs to find each deliberate fault; rewrites its table
 	@$(BUN) test/faults/sim/canary-table.ts
 mutations: dist/notices ## Whether the tests notice each broken rule of the Raft core: ONLY=pre-vote. Or Stryker's mutants of a file: ONLY=src/api/conditions.ts, TESTS=files
 	@$(BUN) $(if $(filter src/%,$(ONLY)),test/mutations/main.ts,test/unit/raft/mutations.ts) '$(ONLY)'
