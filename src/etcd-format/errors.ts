@@ -1,4 +1,5 @@
 import { ServiceError, TooManyToSort } from "../api/service-error.ts";
+import { KvraftError } from "../lib/error.ts";
 import type { Status } from "../wire/result-status.ts";
 import {
   attachedBytesMax,
@@ -136,6 +137,8 @@ const codesByStatus: Partial<Record<string, number>> = {
 export function etcdErrorOf(error: unknown, hasLogin: boolean): EtcdError | undefined {
   if (error instanceof EtcdError) return error;
   if (error instanceof TooManyToSort) return ownError(code.resourceExhausted, error.message);
+  // After a fault, a server closes its store before etcd's port.
+  if (error instanceof KvraftError && error.code === "CLOSED") return errors.stopped;
   if (!(error instanceof ServiceError)) return undefined;
   const { status } = error;
   if (status === "ErrUnauthenticated") return hasLogin ? errors.invalidToken : errors.userEmpty;
