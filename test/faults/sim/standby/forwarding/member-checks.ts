@@ -22,10 +22,12 @@ export class MemberChecks {
   }
 
   /** Without faults, these members soon fail their probes, end their streams, and take no new ones. */
-  async awaitRefusal(machines: readonly Machine[]): Promise<void> {
+  async awaitRefusal(machines: readonly Machine[], cause = ""): Promise<void> {
     const what = "a member that cannot forward sends its clients elsewhere";
     const refuses = (machine) => !passes(machine, "ready") && !this.#watches.get(machine)?.isOpen;
-    await this.#world.until(what, () => machines.every(refuses), 20_000);
+    const hasCause = ({ server }) =>
+      JSON.stringify(server?.monitor.health.conditions() ?? []).includes(cause);
+    await this.#world.until(what, () => machines.every(refuses) && machines.every(hasCause), 20_000);
     await this.#world.sleep(500);
     assert(machines.every(refuses), `${what}, also when they come back`);
     assert(

@@ -153,7 +153,8 @@ async function cutOffOne(scene: Scene): Promise<void> {
     const isKnown = plan instanceof Error || plan.obstacle === undefined || plan.isOtherRunning;
     assert(isKnown, "nobody calls etcd dead while a member reaches it");
   }
-  await members.awaitRefusal([victim]);
+  // A refusal for a lag can come first, and end before the member has missed etcd for 5 s.
+  await members.awaitRefusal([victim], "This member cannot reach etcd");
   const goesOn = "one member's network does not stop the standby";
   await world.until(goesOn, () => programs.call(others[0], "Put", { key: toUtf8("probe") }), 30_000);
   await members.awaitService(others, goesOn);
