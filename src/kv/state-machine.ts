@@ -223,6 +223,11 @@ export class StateMachine extends StateReader {
     return this.#sessions.size;
   }
 
+  /** No session opens that was created at or before this lease time. */
+  get bornFloorMs(): number {
+    return this.#sessions.bornFloorMs;
+  }
+
   /**
    * Applies the command of entry `index`, and returns its result. Returns undefined if a long command has paused, with the
    * state still unchanged. In that case, call `continueCommand` until it returns a result, before applying anything else.

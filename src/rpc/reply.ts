@@ -22,7 +22,7 @@
  *
  * In a refusal, `leader` is the leader's `host:port`, or empty. Only ErrCompacted has `revision`, the oldest revision that
  * can still be read. `timeMs` is 0, except with ErrSessionEnded. There it is the current time on the cluster's lease clock,
- * which the client uses as the start time of its next session.
+ * or a later time if no earlier session can open. The client uses it as the start time of its next session.
  *
  * Unknown fields, unknown flags and bytes after a refusal are skipped, so that later versions can add some. This file treats
  * a status only as a number. The state machine defines its meaning.

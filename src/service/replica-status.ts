@@ -77,6 +77,12 @@ export class ReplicaStatus {
     return this.#replica.time.leaseMs;
   }
 
+  /** A creation time with which a session can open. An evicted session may have been dated ahead of the lease time. */
+  get nextBornMs(): number {
+    const [{ leaseMs }, { bornFloorMs }] = [this, this.#replica.machine];
+    return bornFloorMs > leaseMs ? bornFloorMs + 1 : leaseMs;
+  }
+
   /** The wall time of the cluster, in ms since 1970. Undefined while no key has a time to live. */
   get wallMs(): number | undefined {
     const { machine, time } = this.#replica;

@@ -52,7 +52,7 @@ export class HttpApi {
   /** What a client needs for a session. The native protocol tells both to everybody. */
   get #clusterHeaders(): HeaderFields | undefined {
     const member = this.#host.server?.services.member;
-    return member && { "Kvraft-Cluster": member.clusterId, "Kvraft-Time": `${member.status.leaseMs}` };
+    return member && { "Kvraft-Cluster": member.clusterId, "Kvraft-Time": `${member.status.nextBornMs}` };
   }
 
   /** Begins a span, which ends when the response is sent or the client is gone. */

@@ -101,7 +101,7 @@ export class Replies {
       leader,
       text,
       reason: facts.reason,
-      ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#status.leaseMs } : {}),
+      ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#status.nextBornMs } : {}),
       ...(facts.oldestRevision === undefined ? {} : { oldestRevision: facts.oldestRevision }),
     });
     if (isRedirect) this.#send(replyTo);

@@ -1,0 +1,13 @@
+import { expect, test } from "bun:test";
+import { drawPlan } from "./draw-plan.ts";
+import { runPlan } from "./run-plan.ts";
+
+// Goal: the guarantees hold in situations that fewer than one random world in a thousand has.
+
+test.each([
+  ["a removed server gets a watch between the closing of its store and of etcd's port", 18_878_511_093_325],
+  ["a session that is dated ahead of the lease time is evicted", 49_481_030_304_521],
+])("%s", async (_, seed) => {
+  const { reason } = await runPlan(drawPlan(seed));
+  expect(reason, `again: make sim SEED=${seed}`).toBeUndefined();
+});
