@@ -1,5 +1,6 @@
 // Goal: a write with Kvraft-Session is applied once, whichever member gets its repeats, and however late.
 import { expect, spyOn, test } from "bun:test";
+import { sessionLimits } from "../../../../src/kv/session-table.ts";
 import { routes } from "../../../../src/protocols/http/api/routes.ts";
 import { minClusterLevel } from "../../../../src/wire/feature-level.ts";
 import { HttpWorld } from "./http-world.ts";
@@ -299,3 +300,16 @@ test("a transaction may have 4 MiB and 10,000 statements", async () => {
   expect(answers).toEqual([400, 200, 413, 400, 413]);
   expect((await world.ask("GET /v1/kv?count=1")).json.count).toBe(10_000);
 }, 60_000);
+
+test("sessions open after a full table has evicted one that was dated ahead", async () => {
+  const real = { ...sessionLimits };
+  using _ = { [Symbol.dispose]: () => void Object.assign(sessionLimits, real) };
+  Object.assign(sessionLimits, { count: 1 });
+  const world = await HttpWorld.start(3);
+  for (const [at, aheadMs] of [50_000, 0, 0].entries()) {
+    const send = await sessionOf(world, aheadMs);
+    expect((await send(1, `PUT /v1/kv/${at}`).end()).status).toBe(201);
+  }
+  await world.wait(world.client().put("native", "1"));
+  expect((await world.ask("GET /v1/kv/native")).body).toBe("1");
+});
