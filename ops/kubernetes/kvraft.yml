@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.17.0"
+    app.kubernetes.io/version: "0.18.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.17.0"
+    app.kubernetes.io/version: "0.18.0"
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: |
@@ -72,7 +72,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.17.0"
+    app.kubernetes.io/version: "0.18.0"
     app.kubernetes.io/component: members
 spec:
   clusterIP: None
@@ -93,7 +93,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.17.0"
+    app.kubernetes.io/version: "0.18.0"
 spec:
   selector:
     app.kubernetes.io/name: kvraft
@@ -108,7 +108,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.17.0"
+    app.kubernetes.io/version: "0.18.0"
 spec:
   serviceName: members
   # Before you change this number by hand, change the members with "kvraft member sync".
@@ -127,7 +127,7 @@ spec:
       labels:
         app.kubernetes.io/instance: kvraft
         app.kubernetes.io/name: kvraft
-        app.kubernetes.io/version: 0.17.0
+        app.kubernetes.io/version: 0.18.0
       annotations:
         # A change of this annotation restarts the pods, which then read the new configuration. It leaves out the list
         # of servers, because a running member gets the members from its cluster.
@@ -154,7 +154,7 @@ spec:
       containers:
         - name: kvraft
           args: [server, /etc/kvraft/kvraft.yml]
-          image: registry.example.org/kvraft:0.17.0
+          image: registry.example.org/kvraft:0.18.0
           imagePullPolicy: IfNotPresent
           env:
             - {name: KVRAFT_MEMBERSHIP_WHENREMOVED, value: "wait"}
