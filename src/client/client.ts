@@ -9,6 +9,7 @@ import { recognizeCopies } from "../lib/copies.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
+import type { CollectionKey, GivenKey } from "./arguments/array-key.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { checkWhole } from "./arguments/given-numbers.ts";
 import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
@@ -36,7 +37,6 @@ import { type PurgeOptions, type PurgeReport, runPurge } from "./cluster/purge.t
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { statusFromHere } from "./cluster/status-from-here.ts";
 import { measureUsage, type Usage, type UsageOptions } from "./cluster/usage.ts";
-import type { CollectionKey, GivenKey } from "./collection/array-key.ts";
 import { Collection } from "./collection/collection.ts";
 import type { StandardSchema } from "./collection/schema.ts";
 import { traceMethods } from "./diagnostics.ts";

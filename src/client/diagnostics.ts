@@ -1,7 +1,7 @@
 /** The channels `kvraft:call` and `kvraft:connection` of `node:diagnostics_channel`. */
 import { nodeDiagnostics } from "../env/node-modules.ts";
 import { fromUtf8, isBytes } from "../lib/bytes.ts";
-import { encodeKey } from "./collection/array-key.ts";
+import { encodeKey } from "./arguments/array-key.ts";
 import { KVError } from "./kv-error.ts";
 
 /** The context of the tracing channel `kvraft:call`. It never has a value or a password. */

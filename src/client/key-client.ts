@@ -3,6 +3,7 @@ import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
+import { type GivenKey, givenKeyOf } from "./arguments/array-key.ts";
 import { type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
 import { givesLifetime } from "./arguments/given-lifetime.ts";
 import { additionOf, checkRevision, checkWhole } from "./arguments/given-numbers.ts";
@@ -19,12 +20,12 @@ import {
   type WriteOptions,
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
-import { type GivenKey, givenKeyOf } from "./collection/array-key.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import { traced } from "./diagnostics.ts";
 import { jsonOf, parseJsonOf } from "./json-values.ts";
 import { withKey } from "./kv-error.ts";
 import { type ChangesOptions, changesOf, type RevisionChanges } from "./reads/changes.ts";
+import { readKept, readRecord, readText } from "./reads/kept-value.ts";
 import {
   type CountOptions,
   RangeReads,
@@ -43,7 +44,6 @@ import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import type { SendChange } from "./writes/change.ts";
 import { type BatchChange, CompoundWrites, readRevision, transactionOf } from "./writes/compound-writes.ts";
 import { runWithLifetime } from "./writes/default-lifetime.ts";
-import { readKept, readRecord, readText } from "./writes/kept-value.ts";
 import { type DeleteRangeOptions, deleteRange } from "./writes/range-deletion.ts";
 import {
   type BytesModifier,

@@ -30,6 +30,14 @@ export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { ListedLease } from "../wire/lease/lease-read.ts";
 export type { CountedMember, LoadRates, RequestSender, SlowFacts } from "../wire/reports/activity-report.ts";
 export type { Access } from "../wire/users/user-change.ts";
+export {
+  type ArrayKey,
+  type CollectionKey,
+  type CollectionRange,
+  decodeKey,
+  encodeKey,
+  type GivenKey,
+} from "./arguments/array-key.ts";
 export type { GivenBytes } from "./arguments/given-bytes.ts";
 export type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
@@ -61,14 +69,6 @@ export type {
   VerifyOptions,
 } from "./cluster/standby-control.ts";
 export type { Space, Usage, UsageOptions } from "./cluster/usage.ts";
-export {
-  type ArrayKey,
-  type CollectionKey,
-  type CollectionRange,
-  decodeKey,
-  encodeKey,
-  type GivenKey,
-} from "./collection/array-key.ts";
 export type { Collection } from "./collection/collection.ts";
 export type {
   CollectionCache,

@@ -1,4 +1,5 @@
 import { type Bytes, concatBytes, fromUtf8 } from "../lib/bytes.ts";
+import { type CollectionKey, type GivenKey, givenKeyOf } from "./arguments/array-key.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
 import { checkedPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
@@ -11,7 +12,6 @@ import type {
   RenameOptions,
   WriteOptions,
 } from "./call-options.ts";
-import { type CollectionKey, type GivenKey, givenKeyOf } from "./collection/array-key.ts";
 import { Collection } from "./collection/collection.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import type { StandardSchema } from "./collection/schema.ts";

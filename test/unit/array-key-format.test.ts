@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { runInNewContext } from "node:vm";
-import { encodeKey } from "../../src/client/collection/array-key.ts";
+import { encodeKey } from "../../src/client/arguments/array-key.ts";
 
 test("the examples of the reference are the stored format", async () => {
   const page = await Bun.file(`${import.meta.dir}/../../docs/reference/client.md`).text();

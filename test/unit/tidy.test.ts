@@ -220,23 +220,48 @@ rule(
   ...linesIn("cli", 'import { a } from "../replica/a.ts";'),
 );
 
+/** The circles among `nodes`, each as the path that closes it. */
+function circlesOf(nodes: Iterable<string>, targetsOf: (node: string) => Iterable<string>): string[] {
+  const circles: string[] = [];
+  const done = new Set<string>();
+  const visit = (node: string, path: readonly string[]): void => {
+    const at = path.indexOf(node);
+    if (at >= 0) circles.push([...path.slice(at), node].join(" -> "));
+    if (at >= 0 || done.has(node)) return;
+    for (const target of targetsOf(node)) visit(target, [...path, node]);
+    done.add(node);
+  };
+  for (const node of nodes) visit(node, []);
+  return circles;
+}
+
 rule(
   "no two files import each other in a circle",
-  (tree) => {
-    const circles: string[] = [];
-    const done = new Set<string>();
-    const visit = (file: string, path: readonly string[]): void => {
-      const at = path.indexOf(file);
-      if (at >= 0) circles.push([...path.slice(at), file].join(" -> "));
-      if (at >= 0 || done.has(file)) return;
-      for (const { target } of importsOf(tree, file, [atStart])) visit(target, [...path, file]);
-      done.add(file);
-    };
-    for (const file of filesOf(tree)) visit(file, []);
-    return circles;
-  },
+  (tree) => circlesOf(filesOf(tree), (file) => importsOf(tree, file, [atStart]).map(({ target }) => target)),
   { "src/lib/a.ts": 'import { b } from "./b.ts";', "src/lib/b.ts": 'import type { A } from "./a.ts";' },
 );
+
+/** The modules whose directories form layers of their own. The files at the top of such a module belong to no layer. */
+const layeredModules = ["client"];
+
+for (const module of layeredModules) {
+  const directoryOf = (file: string) => file.match(`^src/${module}/[^/]+/`)?.[0] ?? "";
+  rule(
+    `no directories of ${module} import each other in a circle`,
+    (tree) => {
+      const files = Map.groupBy(filesOf(tree).filter(directoryOf), directoryOf);
+      return circlesOf(files.keys(), (directory) => {
+        const imports = files.get(directory).flatMap((file) => importsOf(tree, file));
+        return new Set(imports.map(({ target }) => directoryOf(target))).difference(new Set([directory, ""]));
+      });
+    },
+    {
+      [`src/${module}/a/one.ts`]: 'import { two } from "../b/two.ts";',
+      [`src/${module}/b/two.ts`]: "",
+      [`src/${module}/b/three.ts`]: 'import type { One } from "../a/one.ts";',
+    },
+  );
+}
 
 const worldSamples = [
   ...["Date.now()", "new Date()", "new Date;", "performance.now()", "Math.random()", "crypto.randomUUID()"],

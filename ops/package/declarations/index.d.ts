@@ -687,6 +687,46 @@ type Access = "read" | "write" | "readwrite";
 /** A key or a value as an application passes it: text, which is stored as UTF-8, or bytes in any form. */
 type GivenBytes = string | ArrayBufferLike | ArrayBufferView;
 
+/**
+ * Encodes an array as a key. This is a stored format, which docs/reference/client.md specifies: never change it.
+ *
+ *     ["acme", "a/b", new Date(0), 42, -42]    acme/a~1b/~@1970-01-01T00:00:00.000Z/~b42/~Y57-42
+ */
+
+/** A key in parts. A number must be a safe integer, and gives the same key as the equal bigint. */
+type ArrayKey = readonly (string | number | bigint | Date)[];
+/** An array is encoded as a string. A string is used as it is, so the `key` of an entry names that entry. */
+type CollectionKey = string | ArrayKey;
+/** A range whose bounds may be arrays. A key must match every field that is set. */
+interface CollectionRange {
+    /** Only keys that begin with this text, or that have these parts and at least one more. */
+    readonly prefix?: GivenBytes | ArrayKey;
+    /** The inclusive lower bound. */
+    readonly start?: GivenBytes | ArrayKey;
+    /** The exclusive upper bound. */
+    readonly end?: GivenBytes | ArrayKey;
+}
+/** The options of a call of the client, with the range of a collection. */
+type InCollection<Options> = Omit<Options, keyof CollectionRange | "after" | "key"> & CollectionRange;
+/** A key as text, as bytes, or in parts. */
+type GivenKey = GivenBytes | ArrayKey;
+/**
+ * Returns the key that an array stands for, as locks, permissions, `get` and `delete` need it. Throws TypeError for an
+ * empty array, and for a part that is no string, integer or Date.
+ *
+ * @example
+ * encodeKey(["orders", "a/b", 42]); // "orders/a~1b/~b42"
+ */
+declare function encodeKey(parts: ArrayKey): string;
+/**
+ * Returns the parts of a key. An integer is a number if it is safe, and otherwise a bigint. Nothing checks that the parts
+ * are of the type `Parts`. Throws TypeError for a text that `encodeKey` never returns.
+ *
+ * @example
+ * const [due, id] = decodeKey<[Date, string]>(entry.key);
+ */
+declare function decodeKey<Parts extends ArrayKey = ArrayKey>(key: string): Parts;
+
 /** A lease, or its id: 16 hexadecimal digits. */
 type GivenLease = string | {
     readonly id: string;
@@ -735,46 +775,6 @@ interface ModifiedLifetime extends Omit<GivenLifetime, "ttlMs"> {
     /** The TTL of the key after this call, in ms, whatever it was before. */
     readonly renewTtlMs?: number | undefined;
 }
-
-/**
- * Encodes an array as a key. This is a stored format, which docs/reference/client.md specifies: never change it.
- *
- *     ["acme", "a/b", new Date(0), 42, -42]    acme/a~1b/~@1970-01-01T00:00:00.000Z/~b42/~Y57-42
- */
-
-/** A key in parts. A number must be a safe integer, and gives the same key as the equal bigint. */
-type ArrayKey = readonly (string | number | bigint | Date)[];
-/** An array is encoded as a string. A string is used as it is, so the `key` of an entry names that entry. */
-type CollectionKey = string | ArrayKey;
-/** A range whose bounds may be arrays. A key must match every field that is set. */
-interface CollectionRange {
-    /** Only keys that begin with this text, or that have these parts and at least one more. */
-    readonly prefix?: GivenBytes | ArrayKey;
-    /** The inclusive lower bound. */
-    readonly start?: GivenBytes | ArrayKey;
-    /** The exclusive upper bound. */
-    readonly end?: GivenBytes | ArrayKey;
-}
-/** The options of a call of the client, with the range of a collection. */
-type InCollection<Options> = Omit<Options, keyof CollectionRange | "after" | "key"> & CollectionRange;
-/** A key as text, as bytes, or in parts. */
-type GivenKey = GivenBytes | ArrayKey;
-/**
- * Returns the key that an array stands for, as locks, permissions, `get` and `delete` need it. Throws TypeError for an
- * empty array, and for a part that is no string, integer or Date.
- *
- * @example
- * encodeKey(["orders", "a/b", 42]); // "orders/a~1b/~b42"
- */
-declare function encodeKey(parts: ArrayKey): string;
-/**
- * Returns the parts of a key. An integer is a number if it is safe, and otherwise a bigint. Nothing checks that the parts
- * are of the type `Parts`. Throws TypeError for a text that `encodeKey` never returns.
- *
- * @example
- * const [due, id] = decodeKey<[Date, string]>(entry.key);
- */
-declare function decodeKey<Parts extends ArrayKey = ArrayKey>(key: string): Parts;
 
 interface PrefixOptions {
     /** Allows a prefix that ends in a letter or a digit. Then `tenant1` also covers the keys of `tenant10`. */

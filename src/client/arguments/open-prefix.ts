@@ -1,5 +1,5 @@
 import { fromUtf8Strict } from "../../lib/bytes.ts";
-import { type GivenKey, givenPrefixOf } from "../collection/array-key.ts";
+import { type GivenKey, givenPrefixOf } from "./array-key.ts";
 import type { GivenBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
 import { keyOf } from "./given-range.ts";

@@ -1,12 +1,12 @@
 import type { Clock } from "../../env/clock.ts";
 import { warn } from "../../env/warn.ts";
+import { type CollectionKey, encodeKey, type InCollection } from "../arguments/array-key.ts";
 import type { CallOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";
 import { checkListener, notify } from "../notify.ts";
 import { inspect, type ScannedRecord } from "../reads/scanned-record.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { WatchUpdate } from "../watch/watch-event.ts";
-import { type CollectionKey, encodeKey, type InCollection } from "./array-key.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
 
 export interface CollectionCacheOptions extends InCollection<CacheOptions> {

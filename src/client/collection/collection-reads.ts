@@ -1,4 +1,6 @@
 /** The options and the results of a collection's scans and watches. */
+
+import type { ArrayKey, CollectionKey, InCollection } from "../arguments/array-key.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { isRange } from "../arguments/given-range.ts";
 import { KVError } from "../kv-error.ts";
@@ -8,7 +10,6 @@ import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { Watch } from "../watch/open-watch.ts";
 import type { WatchEvent } from "../watch/watch-event.ts";
 import type { WatchOptions } from "../watch/watch-options.ts";
-import type { ArrayKey, CollectionKey, InCollection } from "./array-key.ts";
 import type { CollectionEvent } from "./collection-cache.ts";
 import type { CollectionCodec } from "./collection-codec.ts";
 import type { CollectionEntry } from "./collection-entry.ts";

@@ -1,4 +1,13 @@
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import {
+  type CollectionKey,
+  type CollectionRange,
+  encodeKeys,
+  encodePrefix,
+  encodeRangeKeys,
+  type InCollection,
+  keyTextOf,
+} from "../arguments/array-key.ts";
 import { lifetimeOf } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
 import { rangeOf } from "../arguments/given-range.ts";
@@ -28,15 +37,6 @@ import type { Watch } from "../watch/open-watch.ts";
 import type { WatchOptions } from "../watch/watch-options.ts";
 import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
 import type { deleteKey, Modifier } from "../writes/read-then-write.ts";
-import {
-  type CollectionKey,
-  type CollectionRange,
-  encodeKeys,
-  encodePrefix,
-  encodeRangeKeys,
-  type InCollection,
-  keyTextOf,
-} from "./array-key.ts";
 import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
 import { CollectionCodec, checkReadsValues, type PriorRead, type ReplaceOption } from "./collection-codec.ts";
 import type { CollectionEntry } from "./collection-entry.ts";

@@ -6,7 +6,7 @@ import { deletedRow, pageEnd, type RangeRead, recordRow } from "../../wire/range
 import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
 import type { KeyRecord } from "../remaining-time.ts";
 import { withRemainingTime } from "../remaining-time.ts";
-import { readKept } from "../writes/kept-value.ts";
+import { readKept } from "./kept-value.ts";
 
 /** The method with which `console.log` of Node.js and Bun asks an object what to show. */
 export const inspect: unique symbol = Symbol.for("nodejs.util.inspect.custom");

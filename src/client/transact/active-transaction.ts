@@ -1,4 +1,5 @@
 import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { type GivenKey, givenKeyOf } from "../arguments/array-key.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import type { GivenLifetime } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
@@ -6,7 +7,6 @@ import { type GivenRange, keyOf } from "../arguments/given-range.ts";
 import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
 import { checkedPrefix, type PrefixOptions } from "../arguments/open-prefix.ts";
 import type { CounterOptions } from "../call-options.ts";
-import { type GivenKey, givenKeyOf } from "../collection/array-key.ts";
 import { Collection } from "../collection/collection.ts";
 import type { CollectionEntry } from "../collection/collection-entry.ts";
 import { withStoredDigits } from "../json-digits.ts";

@@ -1,15 +1,15 @@
 import type { Bytes } from "../../lib/bytes.ts";
-import type { GivenLifetime } from "../arguments/given-lifetime.ts";
-import { keyOf } from "../arguments/given-range.ts";
-import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
-import type { CounterOptions } from "../call-options.ts";
 import {
   type CollectionKey,
   type CollectionRange,
   encodeKeys,
   encodeRangeKeys,
   keyTextOf,
-} from "../collection/array-key.ts";
+} from "../arguments/array-key.ts";
+import type { GivenLifetime } from "../arguments/given-lifetime.ts";
+import { keyOf } from "../arguments/given-range.ts";
+import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
+import type { CounterOptions } from "../call-options.ts";
 import {
   type CollectionCodec,
   checkReadsValues,

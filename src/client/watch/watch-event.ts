@@ -4,8 +4,8 @@ import type { EventKind } from "../../wire/history/event.ts";
 import type { ChangeOrigin } from "../../wire/history/origin.ts";
 import { decodeEventPage } from "../../wire/history/watch-messages.ts";
 import type { KeyRecord } from "../../wire/key-record.ts";
+import { keptValue } from "../reads/kept-value.ts";
 import { inspect, readable, ScannedRecord, withOrigin } from "../reads/scanned-record.ts";
-import { keptValue } from "../writes/kept-value.ts";
 
 /** A change of a key. Several watches of one client may get the same object, so an application must not change its bytes. */
 export class WatchEvent {

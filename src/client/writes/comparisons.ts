@@ -1,11 +1,11 @@
 import { recognizeCopies } from "../../lib/copies.ts";
 import type { TxnComparison as WireComparison } from "../../wire/transaction/comparison.ts";
+import { type CollectionRange, type GivenKey, givenKeyOf, givenRangeOf } from "../arguments/array-key.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkI64, checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { isRange, rangeOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import { type CollectionRange, type GivenKey, givenKeyOf, givenRangeOf } from "../collection/array-key.ts";
 import { ambiguityOf } from "./ambiguous-conditions.ts";
 
 /** A condition for a transaction's `if`. Create one with `compare`, for example `compare.valueOf("a").is("1")`. */

@@ -3,6 +3,7 @@ import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import type { TxnComparison } from "../../wire/transaction/comparison.ts";
 import type { Transaction, TxnOperation } from "../../wire/transaction/transaction.ts";
+import { type GivenKey, givenKeyOf } from "../arguments/array-key.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import {
   checkTtl,
@@ -16,7 +17,6 @@ import { shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { IncrementOptions, PutOptions, WriteOptions } from "../call-options.ts";
-import { type GivenKey, givenKeyOf } from "../collection/array-key.ts";
 import { changeOf, type SendChange } from "./change.ts";
 
 /** A change of one key, as a part of a batch. */

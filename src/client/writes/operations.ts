@@ -1,15 +1,15 @@
 import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import type { OperationResult, Row } from "../../wire/transaction/transaction-result.ts";
+import { type CollectionRange, type GivenKey, givenKeyOf, givenRangeOf } from "../arguments/array-key.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { additionOf, type CounterBounds, checkLimit } from "../arguments/given-numbers.ts";
 import { isRange, rangeOf, rangeToDelete, rangeToScan } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import { type CollectionRange, type GivenKey, givenKeyOf, givenRangeOf } from "../collection/array-key.ts";
+import { keptRecord, keptValue } from "../reads/kept-value.ts";
 import { type FoundRecord, RecordOfKey, ScannedRecord } from "../reads/scanned-record.ts";
 import { withRemainingTime } from "../remaining-time.ts";
 import { putOf } from "./compound-writes.ts";
-import { keptRecord, keptValue } from "./kept-value.ts";
 import { Operation, type ResultContext } from "./operation.ts";
 import { ReadyTransaction } from "./transaction-builder.ts";
 

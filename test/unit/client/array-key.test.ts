@@ -5,7 +5,7 @@ import {
   decodeKey,
   encodeKey,
   encodePrefix,
-} from "../../../src/client/collection/array-key.ts";
+} from "../../../src/client/arguments/array-key.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { eachSeed } from "../../support/seed.ts";
 import vectors from "../../support/vectors/array-keys.json" with { type: "json" };

@@ -5,9 +5,9 @@
  */
 
 import type { Bytes } from "../../lib/bytes.ts";
-import type { GivenBytes } from "../arguments/given-bytes.ts";
-import { shown } from "../arguments/given-options.ts";
-import { isRange, keyOf } from "../arguments/given-range.ts";
+import type { GivenBytes } from "./given-bytes.ts";
+import { shown } from "./given-options.ts";
+import { isRange, keyOf } from "./given-range.ts";
 
 /** A key in parts. A number must be a safe integer, and gives the same key as the equal bigint. */
 export type ArrayKey = readonly (string | number | bigint | Date)[];
