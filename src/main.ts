@@ -3,7 +3,7 @@
 if (!Bun.isMainThread) void runThread();
 else if (process.argv[2] === "--backup-job" && process.send !== undefined)
   void import("./backup/schedule/job-helper.ts").then(({ serveBackupJob }) => serveBackupJob());
-else void import("./cli/program.ts").then(({ runProgram }) => runProgram());
+else void import("./cli/main/program.ts").then(({ runProgram }) => runProgram());
 
 /**
  * The entry point of a background thread. It runs either the store's worker, which flushes and merges files, or the code

@@ -3,10 +3,10 @@ import { suggest } from "../config/suggest.ts";
 import { formatDuration, parseDuration, parseDurationWithUnit } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
 import { briefly, shellWord } from "../lib/text.ts";
-import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Command, Encoding, Flag, FlagMap, Settings, Syntax } from "./context.ts";
 import { flagOf, type GivenFlag, tokensOf } from "./flag-tokens.ts";
-import { etcdctlFlags, flagsForSetOptions, foreignFlags, hintForCommand } from "./manual/suggestions.ts";
+import { etcdctlFlags, flagsForSetOptions, foreignFlags, hintForCommand } from "./suggestions.ts";
+import { tlsFlags, tlsOfFlags } from "./tls-flags.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
 export const globalFlags = [

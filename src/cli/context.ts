@@ -16,7 +16,7 @@ import type { InterruptStatus } from "./exit-status.ts";
  * - The interactive prompt of `repl` and `dev` reads the keyboard, and keeps its history in a file.
  */
 export interface Context {
-  /** Makes sure that no debugger of the runtime stays attached (debugger.ts). Only the binary has it. */
+  /** Makes sure that no debugger of the runtime stays attached (main/debugger.ts). Only the binary has it. */
   readonly leaveDebugger?: (isServer: boolean) => void;
   readonly stdin: Input;
   /** Receives only the results of a command, so that scripts can parse them. */

@@ -21,7 +21,6 @@ import {
 import { GivenSettings, misspeltClientVariables } from "../config/given-settings.ts";
 import { isClosedDirectory } from "../env/disk/read-given-file.ts";
 import { KvraftError } from "../lib/error.ts";
-import { resolveTls } from "./cert/tls-flags.ts";
 import { configText } from "./config-text.ts";
 import type { Context, Settings } from "./context.ts";
 import type { KeyHolder } from "./key-holder.ts";
@@ -33,6 +32,7 @@ import {
   ownSecureServer,
   unusableFileError,
 } from "./secure-server.ts";
+import { resolveTls } from "./tls-flags.ts";
 
 /** The servers to ask and the time limit of a request. */
 export interface Endpoints {

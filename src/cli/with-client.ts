@@ -1,6 +1,5 @@
 import { formatAddress } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
-import { loginOptions } from "./auth/login-options.ts";
 import type { Client, Context, Settings } from "./context.ts";
 import {
   checkTlsForPassword,
@@ -10,6 +9,7 @@ import {
   startAdvice,
 } from "./endpoints.ts";
 import { exitStatus, failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
+import { loginOptions } from "./login-options.ts";
 
 type Run = (client: Client, timeoutMs: number) => Promise<number>;
 

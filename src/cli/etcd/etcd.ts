@@ -1,5 +1,5 @@
 import type { Command } from "../context.ts";
-import { helpOn } from "../help.ts";
+import { helpOn } from "../manual/help.ts";
 
 export const etcdCommand: Command = {
   name: "etcd",

@@ -20,9 +20,9 @@ import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
 import { jsonText } from "../output/output.ts";
 import { showElapsed } from "../output/progress-line.ts";
+import { type GivenMoment, momentFlag, targetAt } from "../time/moment.ts";
 import { withBriefClient } from "../with-client.ts";
 import { byAuthorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
-import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 
 /** A revision with more keys is summed up in one line. */
 const listedKeysMax = 10;

@@ -7,8 +7,8 @@ import { exitStatus } from "../exit-status.ts";
 import { isDeclined } from "../kv/delete.ts";
 import { encodeText, jsonLine, keysText } from "../output/output.ts";
 import { showElapsed } from "../output/progress-line.ts";
-import { quoteWord } from "../prompt/quoting.ts";
-import { withUndoHint } from "./undo-hint.ts";
+import { quoteWord } from "../output/quoting.ts";
+import { withUndoHint } from "../output/undo-hint.ts";
 
 export const confirmationFlags = [
   { name: "yes", summary: "do not ask" },

@@ -15,12 +15,12 @@ import { defineCommand, usageError } from "../args.ts";
 import type { CallOf, Client, Context } from "../context.ts";
 import { allFlag, prefixFlag, prefixOrAll, rangeOptions } from "../kv/range-flags.ts";
 import { tellWarning } from "../output/messages.ts";
+import { backupFlags, wantedBackupOf, withBackupKeys } from "../snapshot/backup-keys.ts";
 import type { WantedBackup } from "../snapshot/with-backup.ts";
+import { type GivenMoment, momentFlag, targetAt } from "../time/moment.ts";
 import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
-import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
 import { byAuthorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
-import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./revert.ts";
 
 export const rollbackCommand = defineCommand({

@@ -10,7 +10,7 @@ import { bytesFlag, numberFlag } from "../kv/range-flags.ts";
 import { tellError, tellWarning } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
-import { showBytes } from "../prompt/quoting.ts";
+import { showBytes } from "../output/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { namesDirectory } from "./directory-reader.ts";
 import { entriesOf, isJsonLines } from "./entries.ts";

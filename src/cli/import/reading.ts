@@ -1,5 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { TimeOptions } from "../time/spelled-time.ts";
 import type { Exclusion } from "./exclusion.ts";
 
 export const formats = [
@@ -28,13 +29,11 @@ export const allowances = [
 export type Allowance = (typeof allowances)[number];
 
 /** What the flags say about the input file. Options that are not given are detected from its content. */
-export interface ReadingOptions {
+export interface ReadingOptions extends TimeOptions {
   readonly format?: Format | undefined;
   readonly hasHeader?: boolean | undefined;
   readonly delimiter?: string | undefined;
   readonly encoding?: string | undefined;
-  readonly timeZone?: string | undefined;
-  readonly dateOrder?: "dmy" | "mdy" | undefined;
   readonly prefix?: Bytes | undefined;
   readonly isExcluded?: Exclusion | undefined;
   readonly trims?: boolean | undefined;

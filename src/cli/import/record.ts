@@ -9,7 +9,7 @@ import { decodeField, type FieldForm, formOf, formsOf } from "../../protocols/js
 import { ttlMsMax, ttlMsMin } from "../../wire/state-limits.ts";
 import { durationWithUnit } from "../args.ts";
 import { jsonText } from "../output/output.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 import { damaged, type ImportedPut, plainName, type Reading } from "./reading.ts";
 import { timeOf } from "./time.ts";
 

@@ -1,7 +1,7 @@
 /** Finds the keys that an input has more than once, in bounded memory. */
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { abridged } from "../../lib/text.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 import { damaged, type ImportedPut, type Reading } from "./reading.ts";
 
 /** The first keys of an input are remembered, and every key is compared with those. */

@@ -5,7 +5,7 @@ import { abridged } from "../../lib/text.ts";
 import type { Context } from "../context.ts";
 import { tellWarning } from "../output/messages.ts";
 import { keysText } from "../output/output.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 import { type DirectoryNotes, directoryPuts } from "./directory-reader.ts";
 import { entriesOf, formatOfName } from "./entries.ts";
 import { type Exclusion, isBookkeeping } from "./exclusion.ts";

@@ -4,10 +4,10 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { withUndoHint } from "../history/undo-hint.ts";
 import { hintAtSemicolon, tellError, tellProblem } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
+import { withUndoHint } from "../output/undo-hint.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
 import { allFlag, numberFlag, prefixFlag, prefixOrAll } from "./range-flags.ts";
 

@@ -5,7 +5,7 @@ import { abridged } from "../../lib/text.ts";
 import type { Context, Output } from "../context.ts";
 import { tellWarning } from "../output/messages.ts";
 import { keysText } from "../output/output.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 import type { ExportFormat } from "./export-formats.ts";
 
 export interface DocumentLayout {

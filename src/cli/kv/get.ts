@@ -7,7 +7,7 @@ import { exitStatus } from "../exit-status.ts";
 import { LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound } from "../output/messages.ts";
 import { decodeArgument, encodeOutput, jsonLine } from "../output/output.ts";
-import { quoteWord, showBytes } from "../prompt/quoting.ts";
+import { quoteWord, showBytes } from "../output/quoting.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
 import { decodedTextOf, decodedTreeOf } from "./decoded-value.ts";
 import { waitMsOf } from "./lifetime-flags.ts";

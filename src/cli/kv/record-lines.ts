@@ -7,7 +7,7 @@ import type { ChangeOrigin } from "../../wire/history/origin.ts";
 import type { Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";
 import { encodeText, jsonField, jsonText } from "../output/output.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 
 export const longFlag = { name: "long", summary: "also print the time and the user of each change" } as const;
 

@@ -2,7 +2,7 @@ import { programVersion } from "../../env/program-version.ts";
 import { globalFlags, usageOf } from "../args.ts";
 import type { Command, CommandGroup, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { endpointsHelp, exitStatusHelp, flagRows } from "../help.ts";
+import { endpointsHelp, exitStatusHelp, flagRows } from "./help.ts";
 
 export const manCommand: Command = {
   name: "man",

@@ -1,6 +1,6 @@
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import type { Output } from "../context.ts";
-import { isShownAsText, quotedBytesMax, writeQuoted } from "../prompt/quoting.ts";
+import { isShownAsText, quotedBytesMax, writeQuoted } from "./quoting.ts";
 
 /** Output is buffered up to about this many bytes. A larger buffer would save writes, but delay the first line. */
 const pieceBytes = 64 * 1024;

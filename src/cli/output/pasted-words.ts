@@ -1,7 +1,7 @@
 import { type Bytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 import { shellWord } from "../../lib/text.ts";
 import type { Context, Settings } from "../context.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "./quoting.ts";
 
 /**
  * Returns arguments that the user can paste into the shell or the REPL in which this command runs. Texts stay as they are,

@@ -2,7 +2,7 @@ import { PrefixScan } from "../../client/reads/prefix-scan.ts";
 import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { defaultKeySeparators, nextPrefixOf } from "../../lib/key-separators.ts";
 import type { Client, Command } from "../context.ts";
-import { quoteWord, splitWords } from "./quoting.ts";
+import { quoteWord, splitWords } from "../output/quoting.ts";
 
 /** The result of a Tab completion for readline: the candidates, and the typed text that a candidate would replace. */
 export type Completion = [candidates: string[], replaced: string];

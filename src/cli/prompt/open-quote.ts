@@ -3,7 +3,7 @@ import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { inputBytesMax } from "../input.ts";
-import { quoteWord, splitWords } from "./quoting.ts";
+import { quoteWord, splitWords } from "../output/quoting.ts";
 
 const lineFeed = Uint8Array.of(0x0a);
 

@@ -22,15 +22,15 @@ import {
   type InterruptStatus,
   reportedCodeOf,
 } from "../exit-status.ts";
-import { helpCommand, promptHelp, promptOverview } from "../help.ts";
 import { chunksOf } from "../input.ts";
+import { helpCommand, promptHelp, promptOverview } from "../manual/help.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
+import { type Split, splitWords } from "../output/quoting.ts";
 import { wrapWords } from "../output/wrap.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { replacedProblem } from "./cluster-label.ts";
 import { OpenQuote } from "./open-quote.ts";
 import { OpenTransaction } from "./open-transaction.ts";
-import { type Split, splitWords } from "./quoting.ts";
 import { withShortLines } from "./short-lines.ts";
 
 /** The terminal of the interactive prompt. `ask` lets a command ask a question, for example to confirm a deletion. */

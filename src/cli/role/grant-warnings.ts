@@ -11,7 +11,7 @@ import { askForHint } from "../ask-for-hint.ts";
 import type { Client, Context, Settings } from "../context.ts";
 import { tellWarning } from "../output/messages.ts";
 import { pastedWords } from "../output/pasted-words.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 import { coversAllKeys } from "./permission-words.ts";
 
 const star = "*".charCodeAt(0);

@@ -8,7 +8,7 @@ import { usageError } from "../args.ts";
 import type { Call, Flag, Settings, Syntax } from "../context.ts";
 import { allFlag, bytesFlag, prefixFlag } from "../kv/range-flags.ts";
 import { decodeArgument, encodeText, jsonLine } from "../output/output.ts";
-import { isShownAsText, quoteWord } from "../prompt/quoting.ts";
+import { isShownAsText, quoteWord } from "../output/quoting.ts";
 
 export const permissionFlags = [
   prefixFlag,

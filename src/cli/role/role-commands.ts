@@ -1,9 +1,9 @@
 import { withoutControls } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
-import { nameArgument } from "../auth/login-options.ts";
 import type { Command } from "../context.ts";
 import { emptyBoundError } from "../kv/range-flags.ts";
+import { nameArgument } from "../login-options.ts";
 import { warnOfGrant } from "./grant-warnings.ts";
 import {
   coversAllKeys,

@@ -8,7 +8,7 @@ import { defineCommand, usageError } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { alignColumns, cellOf } from "../output/columns.ts";
 import { jsonLine } from "../output/output.ts";
-import { showBytes } from "../prompt/quoting.ts";
+import { showBytes } from "../output/quoting.ts";
 import { accessOf, storageFlags, withStorage } from "./places.ts";
 
 export const snapshotListCommand = defineCommand({

@@ -8,7 +8,7 @@ import { untilInterrupted } from "../interruption.ts";
 import { tellWarning } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { limitOf } from "./time-limit.ts";
 

@@ -1,7 +1,7 @@
 import { askForHint } from "../ask-for-hint.ts";
-import { isGivenLogin } from "../auth/login-options.ts";
 import type { Client, Context, Settings } from "../context.ts";
 import { givenUser } from "../endpoints.ts";
+import { isGivenLogin } from "../login-options.ts";
 import { tellWarning } from "../output/messages.ts";
 
 /** A cluster without authentication accepts logins, so a login that works does not show that the cluster is protected. */

@@ -5,7 +5,7 @@ import type { Context, Settings } from "../context.ts";
 import { printRecord, writeKey } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { keyNotFound } from "../output/messages.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 
 /**
  * Prints the result of each operation of a transaction, in the format of the standalone command (`put`, `list` and so on).

@@ -22,7 +22,7 @@ import type { Transaction, TxnOperation } from "../../wire/transaction/transacti
 import { parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
 import type { Call, Settings } from "../context.ts";
-import { splitWords } from "../prompt/quoting.ts";
+import { splitWords } from "../output/quoting.ts";
 import { type Statement, statements } from "./statements.ts";
 
 const lineFeed = 0x0a;

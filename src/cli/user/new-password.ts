@@ -2,10 +2,10 @@ import { passwordBytesMax } from "../../api/calls/users.ts";
 import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
-import { nameArgument } from "../auth/login-options.ts";
 import type { Call, Command, Context, Flag } from "../context.ts";
 import { checkTlsForPassword } from "../endpoints.ts";
 import { readAll } from "../input.ts";
+import { nameArgument } from "../login-options.ts";
 
 export const noPasswordFlag = {
   name: "no-password",

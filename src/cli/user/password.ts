@@ -1,9 +1,9 @@
 import { usablePassword } from "../../client/connection-rules.ts";
 import { usageError } from "../args.ts";
 import { changingCommand } from "../auth/admin-command.ts";
-import { loginOptions } from "../auth/login-options.ts";
 import type { Command, Context, Settings } from "../context.ts";
 import { givenUser, resolveEndpoints } from "../endpoints.ts";
+import { loginOptions } from "../login-options.ts";
 import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
 
 export const userPasswordCommand = changingCommand(

@@ -1,8 +1,8 @@
 import type { User } from "../../client/kv-client.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
-import { nameArgument } from "../auth/login-options.ts";
 import type { Call, Client, Command } from "../context.ts";
+import { nameArgument } from "../login-options.ts";
 import { jsonLine } from "../output/output.ts";
 import { permissionLines } from "../role/permission-words.ts";
 import { userAddCommand } from "./add.ts";

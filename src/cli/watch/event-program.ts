@@ -4,12 +4,12 @@ import { formatDuration } from "../../config/units.ts";
 import type { Clock } from "../../env/clock.ts";
 import { codeOf } from "../../env/error-code.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
-import { cannotStart, notFound } from "../cannot-start.ts";
 import type { Encoding, Output } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { cannotStart, notFound } from "../output/cannot-start.ts";
 import { encodeText } from "../output/output.ts";
+import { showBytes } from "../output/quoting.ts";
 import { ProcessTree } from "../process-tree.ts";
-import { showBytes } from "../prompt/quoting.ts";
 
 /** When the watch stops, the processes of a running program get SIGTERM, and SIGKILL after this many milliseconds. */
 const graceMs = 2_000;

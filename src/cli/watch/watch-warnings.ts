@@ -2,7 +2,7 @@
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import type { Call, Context } from "../context.ts";
 import { decodeArgument } from "../output/output.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { quoteWord } from "../output/quoting.ts";
 
 export function watchWarnings(
   { environment }: Context,

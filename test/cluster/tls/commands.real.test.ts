@@ -2,9 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { resolveTls } from "../../../src/cli/cert/tls-flags.ts";
-import { runCommandLine } from "../../../src/cli/commands.ts";
-import { processContext } from "../../../src/cli/process-context.ts";
+import { runCommandLine } from "../../../src/cli/main/commands.ts";
+import { processContext } from "../../../src/cli/main/process-context.ts";
+import { resolveTls } from "../../../src/cli/tls-flags.ts";
 import { GivenSettings } from "../../../src/config/given-settings.ts";
 import { reloadConfig } from "../../../src/config/reload.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";

@@ -71,7 +71,7 @@ describe.if(process.platform === "linux")("a pipe", () => {
     const program = join(temporaryDirectory(), "write.ts");
     await Bun.write(
       program,
-      `import { openOutput } from ${JSON.stringify(import.meta.resolve("../../../src/cli/process-output.ts"))};
+      `import { openOutput } from ${JSON.stringify(import.meta.resolve("../../../src/cli/main/process-output.ts"))};
       const output = openOutput(1, true, console.error);
       for (const line of ${JSON.stringify(lines)}) output.write(line);
       await Bun.write("begun", "");

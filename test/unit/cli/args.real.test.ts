@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { flagsIn, type Parsed, parseCommandLine } from "../../../src/cli/args.ts";
-import { commands } from "../../../src/cli/commands.ts";
 import type { Command } from "../../../src/cli/context.ts";
-import { destructiveCommands } from "../../../src/cli/manual/suggestions.ts";
+import { commands } from "../../../src/cli/main/commands.ts";
+import { destructiveCommands } from "../../../src/cli/suggestions.ts";
 import { World } from "./world.ts";
 
 function parse(...args: string[]): Extract<Parsed<Command>, { kind: "call" }> {

@@ -1,6 +1,6 @@
 /** Goal: `kvraft bench` works on a real server with TLS and users, and leaves the database as it was. */
 import { afterAll, afterEach, expect, test } from "bun:test";
-import { processContext } from "../../../src/cli/process-context.ts";
+import { processContext } from "../../../src/cli/main/process-context.ts";
 import { makeKVClient } from "../../../src/client/kv-client.ts";
 import { host, Stage } from "../../cluster/tls/stage.ts";
 import { TestCa } from "../../support/certificates.ts";

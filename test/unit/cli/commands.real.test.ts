@@ -61,7 +61,7 @@ describe("put, get and delete", () => {
     const world = new World();
     world.input = [Uint8Array.of(0, 0xff), Uint8Array.of(0x0a)];
     await world.run("put", "k", "-");
-    const { runCommandLine } = await import("../../../src/cli/commands.ts");
+    const { runCommandLine } = await import("../../../src/cli/main/commands.ts");
     world.takeBytes();
     await runCommandLine(world, ["get", "k"]);
     expect(toHex(world.takeBytes())).toBe("00ff0a0a");

@@ -2,7 +2,7 @@
 // A new one fails this test until somebody has decided about it.
 import { describe, expect, test } from "bun:test";
 import { globalFlags, parseCommandLine } from "../../../src/cli/args.ts";
-import { commands } from "../../../src/cli/commands.ts";
+import { commands } from "../../../src/cli/main/commands.ts";
 import { permissionArgument } from "../../../src/cli/role/permission-words.ts";
 import { clientArgumentsOf } from "../../../src/client/client-variables.ts";
 import { clientVariables, GivenSettings, variableOf } from "../../../src/config/given-settings.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { parseCommandLine } from "../../../src/cli/args.ts";
-import { groups } from "../../../src/cli/commands.ts";
+import { groups } from "../../../src/cli/main/commands.ts";
 
 const callOf = (line) =>
   parseCommandLine(

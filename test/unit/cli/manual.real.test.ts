@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { commands } from "../../../src/cli/commands.ts";
+import { commands } from "../../../src/cli/main/commands.ts";
 import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { World } from "./world.ts";

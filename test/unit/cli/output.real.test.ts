@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { commands } from "../../../src/cli/commands.ts";
+import { commands } from "../../../src/cli/main/commands.ts";
 import { jsonLine } from "../../../src/cli/output/output.ts";
 import { labelOf } from "../../../src/cli/prompt/cluster-label.ts";
 import { withShortLines } from "../../../src/cli/prompt/short-lines.ts";

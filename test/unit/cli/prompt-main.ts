@@ -1,6 +1,6 @@
-import { groups } from "../../../src/cli/commands.ts";
-import { processContext } from "../../../src/cli/process-context.ts";
-import { streamOutput } from "../../../src/cli/process-output.ts";
+import { groups } from "../../../src/cli/main/commands.ts";
+import { processContext } from "../../../src/cli/main/process-context.ts";
+import { streamOutput } from "../../../src/cli/main/process-output.ts";
 import { runRepl } from "../../../src/cli/prompt/repl.ts";
 import type { BatchChange, Scan, ScanOptions } from "../../../src/client/kv-client.ts";
 import { KVError } from "../../../src/client/kv-error.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { quoteWord, showBytes, splitWords } from "../../../src/cli/prompt/quoting.ts";
+import { quoteWord, showBytes, splitWords } from "../../../src/cli/output/quoting.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, concatBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { commands, groups } from "../../../src/cli/commands.ts";
+import { commands, groups } from "../../../src/cli/main/commands.ts";
 import { complete } from "../../../src/cli/prompt/completion.ts";
 import { ReplSession } from "../../../src/cli/prompt/repl-session.ts";
 import { fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";

@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { findTopic } from "../../../src/cli/args.ts";
-import { commands } from "../../../src/cli/commands.ts";
-import { shortCallIn, shortCommands } from "../../../src/cli/short-commands.ts";
+import { commands } from "../../../src/cli/main/commands.ts";
+import { shortCallIn, shortCommands } from "../../../src/cli/main/short-commands.ts";
 import { World } from "./world.ts";
 
 test("each short word loads the command that the whole list has for it", async () => {
@@ -33,9 +33,9 @@ test("help, usage errors and other commands are left to the whole list", async (
 });
 
 test("a short command imports no module that is slow to load; env/node-modules.ts has those", () => {
-  const commandFiles = readFileSync("src/cli/short-commands.ts", "utf8").matchAll(/import\("(.+?)"\)/g);
-  const names = ["program.ts", "open-client.ts", ...commandFiles.map(([, name]) => name)];
-  const files = new Set(names.map((name) => join("src/cli", name)));
+  const commandFiles = readFileSync("src/cli/main/short-commands.ts", "utf8").matchAll(/import\("(.+?)"\)/g);
+  const names = ["program.ts", "../open-client.ts", ...commandFiles.map(([, name]) => name)];
+  const files = new Set(names.map((name) => join("src/cli/main", name)));
   const transpiler = new Bun.Transpiler({ loader: "ts" });
   const slow = [];
   for (const file of files) {

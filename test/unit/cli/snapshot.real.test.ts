@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SnapshotSource } from "../../../src/backup/save.ts";
 import type { StateRow } from "../../../src/backup/state-row.ts";
-import { runCommandLine } from "../../../src/cli/commands.ts";
+import { runCommandLine } from "../../../src/cli/main/commands.ts";
 import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";

@@ -1,8 +1,8 @@
 import { type Address, formatAddress } from "../../../src/address/address.ts";
 import { judgeUpgrade } from "../../../src/api/upgrade.ts";
 import type { SnapshotSource } from "../../../src/backup/save.ts";
-import { runCommandLine } from "../../../src/cli/commands.ts";
 import type { Client, Context, Environment } from "../../../src/cli/context.ts";
+import { runCommandLine } from "../../../src/cli/main/commands.ts";
 import { type GivenRange, keyOf } from "../../../src/client/arguments/given-range.ts";
 import type { CallOptions } from "../../../src/client/call-options.ts";
 import type { RemovedNode } from "../../../src/client/cluster/member-list.ts";

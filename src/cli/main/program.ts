@@ -1,12 +1,12 @@
-import { isBuilt } from "../env/is-built.ts";
-import { processArguments } from "./argument-bytes.ts";
-import type { Context } from "./context.ts";
+import { isBuilt } from "../../env/is-built.ts";
+import { processArguments } from "../argument-bytes.ts";
+import type { Context } from "../context.ts";
+import { exitStatus, statusWithoutOutput } from "../exit-status.ts";
+import { keepTerminalModesAtExit } from "../terminal-modes.ts";
 import { leaveDebugger } from "./debugger.ts";
-import { exitStatus, statusWithoutOutput } from "./exit-status.ts";
 import { processContext } from "./process-context.ts";
 import { openOutput } from "./process-output.ts";
 import { shortCallIn } from "./short-commands.ts";
-import { keepTerminalModesAtExit } from "./terminal-modes.ts";
 
 /** After Ctrl-C or SIGTERM, a finished command has this many ms to flush its output. Then the process exits. */
 const lastOutputMs = 1_000;
@@ -25,9 +25,9 @@ export async function runProgram(): Promise<void> {
   const shortCall = await shortCallIn(args);
   if (shortCall !== undefined) return run(shortCall, true);
   if (lastingCommands.some((name) => args.includes(name)))
-    (await import("./overcommit.ts")).fitStrictOvercommit();
+    (await import("../overcommit.ts")).fitStrictOvercommit();
   if (commandsWithPrograms.some((name) => args.includes(name)))
-    (await import("./inherited-files.ts")).noteInheritedFiles();
+    (await import("../inherited-files.ts")).noteInheritedFiles();
   const { runCommandLine } = await import("./commands.ts");
   return run((context) => runCommandLine(context, args), false);
 }

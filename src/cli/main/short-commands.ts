@@ -1,21 +1,21 @@
-import { globalFlags, parseCommandLine } from "./args.ts";
-import type { Command, Context } from "./context.ts";
-import { flagOf } from "./flag-tokens.ts";
+import { globalFlags, parseCommandLine } from "../args.ts";
+import type { Command, Context } from "../context.ts";
+import { flagOf } from "../flag-tokens.ts";
 import { runCall } from "./run-call.ts";
 
 type Load = () => Promise<Command>;
 
-const loadPut = async () => (await import("./kv/put.ts")).putKeyCommand;
-const loadList = async () => (await import("./kv/list.ts")).listCommand;
-const loadIncrement = async () => (await import("./kv/increment.ts")).incrementCommand;
-const loadDelete = async () => (await import("./kv/delete.ts")).deleteCommand;
+const loadPut = async () => (await import("../kv/put.ts")).putKeyCommand;
+const loadList = async () => (await import("../kv/list.ts")).listCommand;
+const loadIncrement = async () => (await import("../kv/increment.ts")).incrementCommand;
+const loadDelete = async () => (await import("../kv/delete.ts")).deleteCommand;
 
 /**
  * The commands that scripts call in loops, so their startup time matters. Each is loaded without the other commands. It must
  * end by itself, use the process only through its `Context`, and not need the list of commands.
  */
 export const shortCommands: ReadonlyMap<string, Load> = new Map<string, Load>([
-  ["get", async () => (await import("./kv/get.ts")).getCommand],
+  ["get", async () => (await import("../kv/get.ts")).getCommand],
   ["put", loadPut],
   ["set", loadPut],
   ["delete", loadDelete],
@@ -25,8 +25,8 @@ export const shortCommands: ReadonlyMap<string, Load> = new Map<string, Load>([
   ["ls", loadList],
   ["increment", loadIncrement],
   ["incr", loadIncrement],
-  ["cas", async () => (await import("./kv/cas.ts")).casCommand],
-  ["version", async () => (await import("./version.ts")).versionCommand],
+  ["cas", async () => (await import("../kv/cas.ts")).casCommand],
+  ["version", async () => (await import("../manual/version.ts")).versionCommand],
 ]);
 
 /**

@@ -7,10 +7,10 @@ import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { endOf } from "../interruption.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
-import type { OpenBackup } from "../snapshot/open-backup.ts";
-import { accessOf, type StorageFlagName, storageFlags } from "../snapshot/places.ts";
-import { pointOf } from "../snapshot/point-flag.ts";
-import { type WantedBackup, withBackup } from "../snapshot/with-backup.ts";
+import type { OpenBackup } from "./open-backup.ts";
+import { accessOf, type StorageFlagName, storageFlags } from "./places.ts";
+import { pointOf } from "./point-flag.ts";
+import { type WantedBackup, withBackup } from "./with-backup.ts";
 
 export const backupFlags = [
   {

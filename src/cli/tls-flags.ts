@@ -1,7 +1,7 @@
-import { mergedTls } from "../../client/connection-rules.ts";
-import type { ClientTlsConfig } from "../../config/config.ts";
-import { KvraftError } from "../../lib/error.ts";
-import type { Environment, Flag, FlagMap } from "../context.ts";
+import { mergedTls } from "../client/connection-rules.ts";
+import type { ClientTlsConfig } from "../config/config.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { Environment, Flag, FlagMap } from "./context.ts";
 
 /** The flags that every command takes for TLS. Each of them turns TLS on. */
 export const tlsFlags = [

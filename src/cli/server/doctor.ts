@@ -1,18 +1,18 @@
-import { configBytesMax } from "../config/config.ts";
-import { runInSlices } from "../env/in-slices.ts";
-import { nodeFs } from "../env/node-modules.ts";
-import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
-import { orUndefined } from "../lib/or-undefined.ts";
-import { savedText } from "../lib/saved-text.ts";
-import { plural } from "../lib/text.ts";
-import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
-import type { DirectoryIdentity } from "../replica/datadir/identity.ts";
-import { defineCommand } from "./args.ts";
-import type { Call, Context, Output } from "./context.ts";
-import { exitStatus } from "./exit-status.ts";
-import { jsonLine } from "./output/output.ts";
-import { ProgressLine, percentOf } from "./output/progress-line.ts";
+import { configBytesMax } from "../../config/config.ts";
+import { runInSlices } from "../../env/in-slices.ts";
+import { nodeFs } from "../../env/node-modules.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
+import { savedText } from "../../lib/saved-text.ts";
+import { plural } from "../../lib/text.ts";
+import type { Diagnosed, Diagnosis, DoctorProgress } from "../../offline/examination.ts";
+import type { DirectoryIdentity } from "../../replica/datadir/identity.ts";
+import { defineCommand } from "../args.ts";
+import type { Call, Context, Output } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { jsonLine } from "../output/output.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
 
 export const doctorCommand = defineCommand({
   name: "doctor",
@@ -54,7 +54,7 @@ async function directoryOf(context: Context, { positionals, flags }: Call<"me">)
   const me = flags.get("me")?.toString();
   let directory = argument;
   if (mayBeConfig(argument)) {
-    const { readServerConfig } = await import("./server/server-file.ts");
+    const { readServerConfig } = await import("./server-file.ts");
     const source = { path: argument, flags: new Map(me === undefined ? [] : [["me", me]]) };
     directory = (await readServerConfig(context, source)).dataDir;
   } else if (me !== undefined)
@@ -84,9 +84,9 @@ function hasSettings(content: Bytes): boolean {
 
 /** Checks a data directory for corruption. Shows a progress line if stderr is a terminal. */
 async function examine(directory: string, stderr: Output): Promise<Diagnosis> {
-  const { BunDisk } = await import("../env/disk/bun-disk.ts");
-  const { SqliteTables } = await import("../env/tables/sqlite-tables.ts");
-  const { examineDataDirectory } = await import("../offline/examination.ts");
+  const { BunDisk } = await import("../../env/disk/bun-disk.ts");
+  const { SqliteTables } = await import("../../env/tables/sqlite-tables.ts");
+  const { examineDataDirectory } = await import("../../offline/examination.ts");
   const steps = examineDataDirectory({ disk: new BunDisk(), tables: new SqliteTables() }, directory);
   const line = new ProgressLine(stderr);
   try {

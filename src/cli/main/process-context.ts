@@ -1,17 +1,17 @@
-import { homeDirectory } from "../env/disk/read-config-file.ts";
+import { homeDirectory } from "../../env/disk/read-config-file.ts";
 import {
   givenFileChunks,
   openGivenFile,
   readGivenFile,
   readGivenValue,
-} from "../env/disk/read-given-file.ts";
-import { codeOf } from "../env/error-code.ts";
-import { nodeFs } from "../env/node-modules.ts";
-import type { Bytes } from "../lib/bytes.ts";
-import type { Context, Input } from "./context.ts";
-import type { InterruptStatus } from "./exit-status.ts";
-import { exitStatus } from "./exit-status.ts";
-import { isTerminal } from "./terminal-modes.ts";
+} from "../../env/disk/read-given-file.ts";
+import { codeOf } from "../../env/error-code.ts";
+import { nodeFs } from "../../env/node-modules.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import type { Context, Input } from "../context.ts";
+import type { InterruptStatus } from "../exit-status.ts";
+import { exitStatus } from "../exit-status.ts";
+import { isTerminal } from "../terminal-modes.ts";
 
 /**
  * Returns a `Context` that uses the real stdio, environment, files and signals of this process. `exitsSoon` promises that
@@ -33,10 +33,10 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
       const file = openGivenFile(path);
       return file && { bytes: file.bytes, chunks: givenFileChunks(path, file) };
     },
-    openClient: async (...given) => (await import("./open-client.ts")).openClient(dialling, ...given),
+    openClient: async (...given) => (await import("../open-client.ts")).openClient(dialling, ...given),
     hasReachedServer: () => dialling.hasConnected,
     ask,
-    askSecret: async (question) => (await import("./auth/ask-secret.ts")).askSecret(question),
+    askSecret: async (question) => (await import("./ask-secret.ts")).askSecret(question),
     onInterrupt,
     endBySignal: (status) =>
       void process.once("exit", () =>

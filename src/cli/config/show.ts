@@ -1,17 +1,17 @@
-import { formatAddress } from "../address/address.ts";
-import { GivenSettings, type UsedSetting } from "../config/given-settings.ts";
-import { formatDuration } from "../config/units.ts";
-import { toUtf8 } from "../lib/bytes.ts";
-import { looksLikeKey } from "../lib/text.ts";
-import { defineCommand } from "./args.ts";
-import type { Context, Settings } from "./context.ts";
-import { givenUser, recordFor, resolveEndpoints } from "./endpoints.ts";
-import { exitStatus } from "./exit-status.ts";
-import { alignColumns } from "./output/columns.ts";
-import { jsonLine } from "./output/output.ts";
-import { showBytes } from "./prompt/quoting.ts";
-import { settingFlags, sourceOf } from "./server/server.ts";
-import { checkSource, readServerSettings } from "./server/server-file.ts";
+import { formatAddress } from "../../address/address.ts";
+import { GivenSettings, type UsedSetting } from "../../config/given-settings.ts";
+import { formatDuration } from "../../config/units.ts";
+import { toUtf8 } from "../../lib/bytes.ts";
+import { looksLikeKey } from "../../lib/text.ts";
+import { defineCommand } from "../args.ts";
+import type { Context, Settings } from "../context.ts";
+import { givenUser, recordFor, resolveEndpoints } from "../endpoints.ts";
+import { exitStatus } from "../exit-status.ts";
+import { alignColumns } from "../output/columns.ts";
+import { jsonLine } from "../output/output.ts";
+import { showBytes } from "../output/quoting.ts";
+import { settingFlags, sourceOf } from "../server/server.ts";
+import { checkSource, readServerSettings } from "../server/server-file.ts";
 
 export const configShowCommand = defineCommand({
   name: "config show",

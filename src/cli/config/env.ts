@@ -10,14 +10,14 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { formatAddress } from "../address/address.ts";
-import { pemBlocks } from "../env/crypto/parsed-certificate.ts";
-import { KvraftError, messageOf } from "../lib/error.ts";
-import { defineCommand, usageError } from "./args.ts";
-import { resolveEndpoints } from "./endpoints.ts";
-import { exitStatus } from "./exit-status.ts";
-import { jsonLine } from "./output/output.ts";
-import { keepOutputPrivate } from "./output/secret-output.ts";
+import { formatAddress } from "../../address/address.ts";
+import { pemBlocks } from "../../env/crypto/parsed-certificate.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import { defineCommand, usageError } from "../args.ts";
+import { resolveEndpoints } from "../endpoints.ts";
+import { exitStatus } from "../exit-status.ts";
+import { jsonLine } from "../output/output.ts";
+import { keepOutputPrivate } from "../output/secret-output.ts";
 
 /** Docker keeps quotes and backslashes, so a value must have no character that a shell or systemd would interpret. */
 const interpreted = /[^\p{L}\p{M}\p{N}_@%+=:,./[\]^-]/u;
@@ -119,7 +119,7 @@ function targetOf(path: string): string {
 /** Nothing is lost if each certificate stays, or can be exported again with its cluster key. */
 function isReplaceable(old: string, ca: string): boolean {
   const { isDerivedCa } =
-    require("../env/crypto/derived-ca.ts") as typeof import("../env/crypto/derived-ca.ts");
+    require("../../env/crypto/derived-ca.ts") as typeof import("../../env/crypto/derived-ca.ts");
   const blocks = pemBlocks(old, "CERTIFICATE");
   const rest = blocks.reduce((left, block) => left.replace(block, ""), old);
   return rest.trim() === "" && blocks.every((block) => ca.includes(block) || isDerivedCa(block));

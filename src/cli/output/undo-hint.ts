@@ -3,7 +3,7 @@ import { shellWord } from "../../lib/text.ts";
 import type { Context, Settings } from "../context.ts";
 import { failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { endOf, untilInterrupted } from "../interruption.ts";
-import { pastedWords } from "../output/pasted-words.ts";
+import { pastedWords } from "./pasted-words.ts";
 
 /** Makes the changes, and reports them. After Ctrl-C, `signal` is aborted, and `onRevision` throws. */
 type Writes = (onRevision: (revision: number) => void, signal?: AbortSignal) => Promise<number>;

@@ -4,7 +4,7 @@ import { orUndefined } from "../../lib/or-undefined.ts";
 import { abridged } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Syntax } from "../context.ts";
-import { spelledTime } from "../import/time.ts";
+import { spelledTime } from "./spelled-time.ts";
 
 export type GivenMoment =
   { readonly revision: number } | { readonly ageMs: number } | { readonly timeMs: number };
@@ -94,6 +94,6 @@ function instantOf(text: string): number | undefined {
     .replace(/ (\d{4}) ([+-]\d{4})$/, " $2 $1");
   return (
     orUndefined(() => Temporal.Instant.from(iso).epochMilliseconds) ??
-    (orUndefined(() => spelledTime(spelled, { from: 1 }, "")) || undefined)
+    (orUndefined(() => spelledTime(spelled, {}, "")) || undefined)
   );
 }

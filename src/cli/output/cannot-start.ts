@@ -1,7 +1,7 @@
-import { messageOf } from "../lib/error.ts";
-import type { Output } from "./context.ts";
-import { exitStatus } from "./exit-status.ts";
-import { tellProblem } from "./output/messages.ts";
+import { messageOf } from "../../lib/error.ts";
+import type { Output } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { tellProblem } from "./messages.ts";
 
 const startProblems: Readonly<Record<string, string>> = {
   EACCES: "it is not a file that this user may run; see chmod +x",

@@ -2,8 +2,8 @@
  * Keeps debuggers out, because they can run any code in the process. Bun obeys variables such as BUN_INSPECT before any code
  * of kvraft runs.
  */
-import { runtimeArguments } from "../env/own-program.ts";
-import { KvraftError } from "../lib/error.ts";
+import { runtimeArguments } from "../../env/own-program.ts";
+import { KvraftError } from "../../lib/error.ts";
 
 /**
  * Returns only if the environment asks for no debugger. Otherwise a client replaces its process by one without these

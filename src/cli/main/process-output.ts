@@ -1,7 +1,7 @@
-import { nodeFs } from "../env/node-modules.ts";
-import type { Bytes } from "../lib/bytes.ts";
-import type { Output } from "./context.ts";
-import { isTerminal } from "./terminal-modes.ts";
+import { nodeFs } from "../../env/node-modules.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import type { Output } from "../context.ts";
+import { isTerminal } from "../terminal-modes.ts";
 
 /** stdout or stderr of this process. */
 export interface ProcessOutput extends Output {

@@ -1,11 +1,11 @@
-import { passwordBytesMax } from "../../api/calls/users.ts";
-import type { LoginOptions, Secret } from "../../client/client-options.ts";
-import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
-import { toUtf8 } from "../../lib/bytes.ts";
-import { KvraftError } from "../../lib/error.ts";
-import { nameBytesMax } from "../../wire/users/user-change.ts";
-import type { Context, Settings } from "../context.ts";
-import { givenUser, hasOwnLogin } from "../endpoints.ts";
+import { passwordBytesMax } from "../api/calls/users.ts";
+import type { LoginOptions, Secret } from "../client/client-options.ts";
+import { passwordIn, usablePassword } from "../client/connection-rules.ts";
+import { toUtf8 } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
+import { nameBytesMax } from "../wire/users/user-change.ts";
+import type { Context, Settings } from "./context.ts";
+import { givenUser, hasOwnLogin } from "./endpoints.ts";
 
 /**
  * Returns the user name (--user or KVRAFT_USER) and the password to log in with, or `{}` if no user is given. The password

@@ -1,9 +1,9 @@
-import { defineCommand, findTopic, globalFlags, isGroup, usageError, usageOf } from "./args.ts";
-import type { Command, CommandGroup, Flag, Settings } from "./context.ts";
-import { exitStatus } from "./exit-status.ts";
-import { helpList } from "./output/columns.ts";
-import { jsonLine } from "./output/output.ts";
-import { columnsMax, wrapCommand, wrapHelp, wrapWords } from "./output/wrap.ts";
+import { defineCommand, findTopic, globalFlags, isGroup, usageError, usageOf } from "../args.ts";
+import type { Command, CommandGroup, Flag, Settings } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { helpList } from "../output/columns.ts";
+import { jsonLine } from "../output/output.ts";
+import { columnsMax, wrapCommand, wrapHelp, wrapWords } from "../output/wrap.ts";
 
 /** The commands on the first screen of `kvraft help`. */
 const dailyCommands = [

@@ -1,7 +1,7 @@
-import { buildOfProgram } from "../env/program-version.ts";
-import type { Command, Context } from "./context.ts";
-import { exitStatus } from "./exit-status.ts";
-import { jsonLine } from "./output/output.ts";
+import { buildOfProgram } from "../../env/program-version.ts";
+import type { Command, Context } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { jsonLine } from "../output/output.ts";
 
 export const versionCommand: Command = {
   name: "version",

@@ -1,6 +1,6 @@
 /** What the command line suggests for a mistyped word, and for the words of etcdctl and redis-cli. */
-import { isTypo, suggest } from "../../config/suggest.ts";
-import type { Syntax } from "../context.ts";
+import { isTypo, suggest } from "../config/suggest.ts";
+import type { Syntax } from "./context.ts";
 
 /** These commands lose data or access. A merely similar word, such as `cert renew`, must not lead to one. */
 export const destructiveCommands: ReadonlySet<string> = new Set([

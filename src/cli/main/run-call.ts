@@ -1,6 +1,6 @@
-import type { Call, Command, CommandGroup, Context } from "./context.ts";
-import { exitStatusOf } from "./exit-status.ts";
-import { stderrFor, tellError } from "./output/messages.ts";
+import type { Call, Command, CommandGroup, Context } from "../context.ts";
+import { exitStatusOf } from "../exit-status.ts";
+import { stderrFor, tellError } from "../output/messages.ts";
 
 /** Runs a command and returns its exit status. Errors are written to stderr; the promise never rejects. */
 export async function runCall(
