@@ -5,11 +5,11 @@ import { awaitSaved } from "../e2e/backups/saved.ts";
 import { binary } from "../support/processes/binary.ts";
 import { Cluster } from "../support/processes/cluster.ts";
 import { temporaryDirectory } from "../support/processes/processes.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { pidsOf } from "./cluster-load.ts";
-import { printTable, withSpread } from "./markdown.ts";
-import { numberOption } from "./options.ts";
-import { totalCpuMs } from "./processes.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { pidsOf } from "./support/cluster-load.ts";
+import { printTable, withSpread } from "./support/markdown.ts";
+import { numberOption } from "./support/options.ts";
+import { totalCpuMs } from "./support/processes.ts";
 
 const rounds = numberOption("ROUNDS", 3);
 const seconds = numberOption("SECONDS", 15);

@@ -4,9 +4,9 @@ import { floodOfConnections, floodOfPeers, floodOfRequests, floodOfUnreadGets } 
 import { Cluster } from "../support/processes/cluster.ts";
 import { bursts } from "../support/processes/flood-bytes.ts";
 import { getOf, Stranger } from "../support/processes/stranger.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { medianOf } from "./data-cluster.ts";
-import { printTable } from "./markdown.ts";
+import { medianOf } from "./data/cluster.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { printTable } from "./support/markdown.ts";
 
 const floods = [
   ...Object.keys(bursts).map((name) => [name, floodOfRequests(name)]),

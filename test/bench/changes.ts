@@ -6,7 +6,7 @@
 
 import { Cluster } from "../support/processes/cluster.ts";
 import { putMany } from "../support/put-many.ts";
-import { numberOption } from "./options.ts";
+import { numberOption } from "./support/options.ts";
 
 const revisions = numberOption("REVISIONS", 1_000_000);
 await using cluster = await Cluster.start({ nodes: 1, history: { revisions: 2 * revisions } });

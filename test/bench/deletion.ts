@@ -6,7 +6,7 @@
 
 import { etcd3Of } from "../e2e/etcd/clients.ts";
 import { Cluster } from "../support/processes/cluster.ts";
-import { numberOption } from "./options.ts";
+import { numberOption } from "./support/options.ts";
 
 const batchKeys = 1000;
 await using cluster = await Cluster.start({ etcd: { transactionOperations: batchKeys } });

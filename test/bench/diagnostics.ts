@@ -10,8 +10,8 @@ import { KeyClient } from "../../src/client/key-client.ts";
 const untraced = KeyClient.prototype.get;
 const { makeKVClient } = await import("../../src/client/kv-client.ts");
 const { Cluster } = await import("../support/processes/cluster.ts");
-const { runBenchmark } = await import("./benchmark.ts");
-const { median } = await import("./store-report.ts");
+const { runBenchmark } = await import("./support/benchmark.ts");
+const { median } = await import("./store/report.ts");
 
 const rounds = Number(process.env["ROUNDS"] ?? 41);
 const [readers, readsEach] = [64, 250];

@@ -1,9 +1,9 @@
 /** @benchmark How fast the command line prints values that are full of control characters */
 import { LineWriter } from "../../src/cli/output/line-writer.ts";
-import { showBytes } from "../../src/cli/prompt/quoting.ts";
+import { showBytes } from "../../src/cli/output/quoting.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { processorMs } from "../support/processor-time.ts";
-import { printTable } from "./markdown.ts";
+import { printTable } from "./support/markdown.ts";
 
 const rows = ["\0", "é\n", "”\x1b"].map((text) => {
   const value = toUtf8(text.repeat(1_000_000 / Buffer.byteLength(text)));

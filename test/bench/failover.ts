@@ -12,11 +12,11 @@ import { startCluster } from "../e2e/outside/network/members.ts";
 import { writersAt } from "../e2e/outside/network/short-outages.ts";
 import { binary } from "../support/processes/binary.ts";
 import { atEnd, cleanUp } from "../support/processes/processes.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { printTable, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { logInAtGateway, startSecureEtcd, startSecureKvraft } from "./secure-stores.ts";
-import { median } from "./store-report.ts";
+import { median } from "./store/report.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { printTable, withSpread } from "./support/markdown.ts";
+import { namesOption, numberOption } from "./support/options.ts";
+import { logInAtGateway, startSecureEtcd, startSecureKvraft } from "./support/secure-stores.ts";
 
 const writers = 16;
 /** A leader that got SIGTERM still answers for a moment, so the first success does not end a round. */

@@ -3,13 +3,13 @@
  * ROUNDS=3, SECONDS=2, WARM_UP=6
  */
 import type { Cluster } from "../support/processes/cluster.ts";
-import { checked, runBenchmark } from "./benchmark.ts";
-import { fillKeys, loadClients, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";
-import { awaitQuiet, medianOf } from "./data-cluster.ts";
-import { type Figure, printFigures, printTable, rounded } from "./markdown.ts";
-import { withCluster } from "./operations-cluster.ts";
-import { numberOption, numbersOption } from "./options.ts";
-import { totalDiskReadBytes, totalMegabytes } from "./processes.ts";
+import { awaitQuiet, medianOf } from "./data/cluster.ts";
+import { withCluster } from "./operations/cluster.ts";
+import { checked, runBenchmark } from "./support/benchmark.ts";
+import { fillKeys, loadClients, loadLeader, type Measured, pidsOf } from "./support/cluster-load.ts";
+import { type Figure, printFigures, printTable, rounded } from "./support/markdown.ts";
+import { numberOption, numbersOption } from "./support/options.ts";
+import { totalDiskReadBytes, totalMegabytes } from "./support/processes.ts";
 
 const nodeCounts = numbersOption("NODES", [3, 5, 7]);
 const keyCounts = numbersOption("KEYS", [100_000, 1_000_000, 10_000_000]).toSorted((a, b) => a - b);

@@ -2,13 +2,13 @@
  * @benchmark Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put,get, ROUNDS=3, SECONDS=2, CLIENTS=2
  */
 import { Cluster } from "../support/processes/cluster.ts";
-import { checked, runBenchmark } from "./benchmark.ts";
-import { type ClusterLoad, fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";
-import { awaitQuiet, medianOf } from "./data-cluster.ts";
-import { roundTripMs, syncedWriteMs } from "./machine.ts";
-import { printTable } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { totalMegabytes } from "./processes.ts";
+import { awaitQuiet, medianOf } from "./data/cluster.ts";
+import { checked, runBenchmark } from "./support/benchmark.ts";
+import { type ClusterLoad, fillKeys, loadLeader, pidsOf } from "./support/cluster-load.ts";
+import { roundTripMs, syncedWriteMs } from "./support/machine.ts";
+import { printTable } from "./support/markdown.ts";
+import { namesOption, numberOption } from "./support/options.ts";
+import { totalMegabytes } from "./support/processes.ts";
 
 const kinds = namesOption("ONLY", ["get", "put"]);
 const rounds = numberOption("ROUNDS", 3);

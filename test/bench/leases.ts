@@ -8,11 +8,11 @@
 import { type KVClient, operations } from "../../src/client/kv-client.ts";
 import type { Cluster } from "../support/processes/cluster.ts";
 import { cleanUp } from "../support/processes/processes.ts";
-import { loadClients, loadLeader } from "./cluster-load.ts";
-import { medianOf, serverCpuMs } from "./data-cluster.ts";
-import { failuresOf, withCluster } from "./operations-cluster.ts";
-import { cpuMsOf } from "./processes.ts";
-import { count, median, printRows, type Row } from "./store-report.ts";
+import { medianOf, serverCpuMs } from "./data/cluster.ts";
+import { failuresOf, withCluster } from "./operations/cluster.ts";
+import { count, median, printRows, type Row } from "./store/report.ts";
+import { loadClients, loadLeader } from "./support/cluster-load.ts";
+import { cpuMsOf } from "./support/processes.ts";
 
 const rounds = Number(process.env["ROUNDS"] ?? 5);
 const leases = Number(process.env["LEASES"] ?? 100_000);

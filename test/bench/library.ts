@@ -5,8 +5,8 @@
  */
 import { ClientEnd } from "../../src/client/kv-client.ts";
 import { Cluster } from "../support/processes/cluster.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { median } from "./store-report.ts";
+import { median } from "./store/report.ts";
+import { runBenchmark } from "./support/benchmark.ts";
 
 const rounds = Number(process.env["ROUNDS"] ?? 31);
 

@@ -9,9 +9,9 @@
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";
 import { cleanUp } from "../support/processes/processes.ts";
-import { medianOf } from "./data-cluster.ts";
-import { withCluster } from "./operations-cluster.ts";
-import { median, printRows } from "./store-report.ts";
+import { medianOf } from "./data/cluster.ts";
+import { withCluster } from "./operations/cluster.ts";
+import { median, printRows } from "./store/report.ts";
 
 const rounds = Number(process.env["ROUNDS"] ?? 5);
 const locks = Number(process.env["LOCKS"] ?? 500);

@@ -7,11 +7,11 @@
 import { goProgram } from "../e2e/outside/programs.ts";
 import { binary } from "../support/processes/binary.ts";
 import { cleanUp, track } from "../support/processes/processes.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { printTable } from "./markdown.ts";
-import { numberOption } from "./options.ts";
-import { startSecureEtcd, startSecureKvraft } from "./secure-stores.ts";
-import { median } from "./store-report.ts";
+import { median } from "./store/report.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { printTable } from "./support/markdown.ts";
+import { numberOption } from "./support/options.ts";
+import { startSecureEtcd, startSecureKvraft } from "./support/secure-stores.ts";
 
 const crowd = await goProgram("crowd");
 const systems = { etcd: startSecureEtcd, kvraft: () => startSecureKvraft(binary) };

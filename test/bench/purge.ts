@@ -5,7 +5,7 @@
  */
 
 import { Cluster } from "../support/processes/cluster.ts";
-import { numberOption, numbersOption } from "./options.ts";
+import { numberOption, numbersOption } from "./support/options.ts";
 
 const batchKeys = 1000;
 const medianOf = (values: number[]): number =>

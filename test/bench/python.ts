@@ -5,12 +5,12 @@
  * ONLY=get-1,get-64,put-1,put-64,get-1m-1,put-1m-1,scan-1,watch-1, ROUNDS=3, SECONDS=2
  */
 import { binary } from "../support/processes/binary.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { startAnswering } from "./everyday-stores.ts";
-import { printTable, ratioWithSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { logInAtGateway, startSecureEtcd, startSecureKvraft } from "./secure-stores.ts";
-import { median } from "./store-report.ts";
+import { startAnswering } from "./everyday/stores.ts";
+import { median } from "./store/report.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { printTable, ratioWithSpread } from "./support/markdown.ts";
+import { namesOption, numberOption } from "./support/options.ts";
+import { logInAtGateway, startSecureEtcd, startSecureKvraft } from "./support/secure-stores.ts";
 
 const workloads = ["get-1", "get-64", "put-1", "put-64", "get-1m-1", "put-1m-1", "scan-1", "watch-1"];
 const command = [

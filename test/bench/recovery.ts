@@ -11,10 +11,10 @@ import { binary } from "../support/processes/binary.ts";
 import { freePorts } from "../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../support/processes/processes.ts";
 import { until } from "../support/wait.ts";
-import { printTable, withSpread } from "./markdown.ts";
-import { namesOption, numberOption, numbersOption } from "./options.ts";
-import { awaitIdle, cpuMsOf } from "./processes.ts";
-import { median } from "./store-report.ts";
+import { median } from "./store/report.ts";
+import { printTable, withSpread } from "./support/markdown.ts";
+import { namesOption, numberOption, numbersOption } from "./support/options.ts";
+import { awaitIdle, cpuMsOf } from "./support/processes.ts";
 
 const valueBytes = 2000;
 const [etcd, etcdctl, steps] = [

@@ -6,11 +6,11 @@ import { startWithHttp } from "../e2e/http-cluster.ts";
 import { binary } from "../support/processes/binary.ts";
 import { Cluster } from "../support/processes/cluster.ts";
 import { atEnd } from "../support/processes/processes.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { callInParallel } from "./callers.ts";
-import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
-import { numberOption } from "./options.ts";
-import { cpuUsDuring } from "./processes.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { callInParallel } from "./support/callers.ts";
+import { printTable, ratioWithSpread, withSpread } from "./support/markdown.ts";
+import { numberOption } from "./support/options.ts";
+import { cpuUsDuring } from "./support/processes.ts";
 
 const puts = numberOption("PUTS", 10_000);
 const value = "v".repeat(256);

@@ -7,11 +7,11 @@ import { makeKVClient } from "../../src/client/kv-client.ts";
 import { binary, cleanEnvironment } from "../support/processes/binary.ts";
 import { freePorts } from "../support/processes/ports.ts";
 import { temporaryDirectory, track } from "../support/processes/processes.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { outputOf, startKvraft } from "./everyday-stores.ts";
-import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { cpuUsDuring } from "./processes.ts";
+import { outputOf, startKvraft } from "./everyday/stores.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { printTable, ratioWithSpread, withSpread } from "./support/markdown.ts";
+import { namesOption, numberOption } from "./support/options.ts";
+import { cpuUsDuring } from "./support/processes.ts";
 
 async function wallUsOf(count, work) {
   const startMs = performance.now();

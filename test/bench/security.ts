@@ -11,7 +11,7 @@ import { type KVClient, KVError } from "../../src/client/kv-client.ts";
 import { enableUsers, makeClusterCertificate, worker } from "../e2e/cluster-security.ts";
 import { Cluster } from "../support/processes/cluster.ts";
 import { cleanUp } from "../support/processes/processes.ts";
-import { keyAt, medianOf, valueAt } from "./data-cluster.ts";
+import { keyAt, medianOf, valueAt } from "./data/cluster.ts";
 
 const rounds = Number(process.env["ROUNDS"] ?? 5);
 const operations = Number(process.env["OPERATIONS"] ?? 40_000);

@@ -6,11 +6,11 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { awaitFollowing, Link, nameSource, patient, Sites, startAll } from "../e2e/standby/sites.ts";
 import { Cluster } from "../support/processes/cluster.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { pidsOf } from "./cluster-load.ts";
-import { printTable, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { awaitIdle, totalCpuMs } from "./processes.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { pidsOf } from "./support/cluster-load.ts";
+import { printTable, withSpread } from "./support/markdown.ts";
+import { namesOption, numberOption } from "./support/options.ts";
+import { awaitIdle, totalCpuMs } from "./support/processes.ts";
 
 const parts = namesOption("ONLY", ["follow", "promote", "seed"]);
 const [rounds, seconds] = [numberOption("ROUNDS", 3), numberOption("SECONDS", 15)];

@@ -2,13 +2,13 @@
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "../support/processes/cluster.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { callInParallel } from "./callers.ts";
-import { pidsOf } from "./cluster-load.ts";
-import { printTable, withSpread } from "./markdown.ts";
-import { numberOption } from "./options.ts";
-import { mountOwnDisk } from "./own-disk.ts";
-import { awaitIdle, cpuUsDuring } from "./processes.ts";
+import { runBenchmark } from "./support/benchmark.ts";
+import { callInParallel } from "./support/callers.ts";
+import { pidsOf } from "./support/cluster-load.ts";
+import { printTable, withSpread } from "./support/markdown.ts";
+import { numberOption } from "./support/options.ts";
+import { mountOwnDisk } from "./support/own-disk.ts";
+import { awaitIdle, cpuUsDuring } from "./support/processes.ts";
 
 const value = "v".repeat(256);
 const keyCount = 100_000;

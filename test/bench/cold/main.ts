@@ -3,13 +3,13 @@
  * SECONDS=2, WARM_UP=6
  */
 import { join } from "node:path";
-import { Cluster } from "../support/processes/cluster.ts";
-import { checked, runBenchmark } from "./benchmark.ts";
-import { fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";
-import { medianOf } from "./data-cluster.ts";
-import { printFigures, printTable } from "./markdown.ts";
-import { numberOption } from "./options.ts";
-import { awaitIdle } from "./processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { medianOf } from "../data/cluster.ts";
+import { checked, runBenchmark } from "../support/benchmark.ts";
+import { fillKeys, loadLeader, pidsOf } from "../support/cluster-load.ts";
+import { printFigures, printTable } from "../support/markdown.ts";
+import { numberOption } from "../support/options.ts";
+import { awaitIdle } from "../support/processes.ts";
 
 const rounds = numberOption("ROUNDS", 5);
 const seconds = numberOption("SECONDS", 2);

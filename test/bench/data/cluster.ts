@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
-import { Prng } from "../../src/env/prng.ts";
-import type { Cluster } from "../support/processes/cluster.ts";
-import { track } from "../support/processes/processes.ts";
-import { pidsOf } from "./cluster-load.ts";
-import { awaitIdle, cpuMsOf } from "./processes.ts";
-import { median } from "./store-report.ts";
+import { Prng } from "../../../src/env/prng.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { track } from "../../support/processes/processes.ts";
+import { median } from "../store/report.ts";
+import { pidsOf } from "../support/cluster-load.ts";
+import { awaitIdle, cpuMsOf } from "../support/processes.ts";
 
 export const valueBytes = 256;
 export const keyBytes = 16;

@@ -1,7 +1,8 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "../support/processes/binary.ts";
-import type { Cluster } from "../support/processes/cluster.ts";
+import { binary } from "../../support/processes/binary.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { count, type Row } from "../store/report.ts";
 import {
   awaitQuiet,
   keyAt,
@@ -11,8 +12,7 @@ import {
   runPiped,
   valueAt,
   valueBytes,
-} from "./data-cluster.ts";
-import { count, type Row } from "./store-report.ts";
+} from "./cluster.ts";
 
 /** Fills the cluster by an import, and measures it. */
 export async function measureImport(cluster: Cluster, keys: number): Promise<Row[]> {

@@ -1,9 +1,9 @@
-import type { Cluster } from "../support/processes/cluster.ts";
-import { keyBytes, medianOf, valueBytes } from "./data-cluster.ts";
-import { storeBytes } from "./data-commands.ts";
-import { put, Writers } from "./data-writes.ts";
-import { withCluster } from "./operations-cluster.ts";
-import { count, type Row } from "./store-report.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { withCluster } from "../operations/cluster.ts";
+import { count, type Row } from "../store/report.ts";
+import { keyBytes, medianOf, valueBytes } from "./cluster.ts";
+import { storeBytes } from "./commands.ts";
+import { put, Writers } from "./writes.ts";
 
 const noHistory = { revisions: 0, age: 0, bytes: 0 };
 /** The default history keeps old values of this many bytes. */

@@ -8,14 +8,14 @@
  *
  * @benchmark Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
  */
-import type { Cluster } from "../support/processes/cluster.ts";
-import { cleanUp } from "../support/processes/processes.ts";
-import { measureImport, measureList } from "./data-commands.ts";
-import { measureHistory } from "./data-history.ts";
-import { measureScan } from "./data-scan.ts";
-import { measureTransactions } from "./data-writes.ts";
-import { withCluster } from "./operations-cluster.ts";
-import { printRows, type Row } from "./store-report.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { withCluster } from "../operations/cluster.ts";
+import { printRows, type Row } from "../store/report.ts";
+import { measureImport, measureList } from "./commands.ts";
+import { measureHistory } from "./history.ts";
+import { measureScan } from "./scan.ts";
+import { measureTransactions } from "./writes.ts";
 
 const keys = Number(process.env["KEYS"] ?? 1_000_000);
 const rounds = Number(process.env["ROUNDS"] ?? 5);

@@ -2,8 +2,8 @@
  * Scans all keys of a cluster each time the benchmark asks for it, in a process of its own. The arguments are the addresses
  * of the servers.
  */
-import { clientEndsOf, makeKVClient } from "../../src/client/kv-client.ts";
-import { cpuMsOf } from "./processes.ts";
+import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
+import { cpuMsOf } from "../support/processes.ts";
 
 export interface ScanFigures {
   readonly records: number;

@@ -1,13 +1,13 @@
 import { join } from "node:path";
-import type { LoadResult } from "../../src/cli/bench/load.ts";
-import type { Cluster } from "../support/processes/cluster.ts";
-import { track } from "../support/processes/processes.ts";
-import { loadClients, loadLeader } from "./cluster-load.ts";
-import { awaitQuiet, medianOf } from "./data-cluster.ts";
-import { watchMemory } from "./operations-cluster.ts";
-import { cpuMsOf } from "./processes.ts";
+import type { LoadResult } from "../../../src/cli/bench/load.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { track } from "../../support/processes/processes.ts";
+import { watchMemory } from "../operations/cluster.ts";
+import { count, type Row } from "../store/report.ts";
+import { loadClients, loadLeader } from "../support/cluster-load.ts";
+import { cpuMsOf } from "../support/processes.ts";
+import { awaitQuiet, medianOf } from "./cluster.ts";
 import type { ScanFigures } from "./scan-child.ts";
-import { count, type Row } from "./store-report.ts";
 
 const mebibyte = 1024 * 1024;
 /** The puts of other clients are measured for this time without a scan, and then beside scans. */

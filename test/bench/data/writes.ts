@@ -1,7 +1,7 @@
-import type { KVClient } from "../../src/client/kv-client.ts";
-import type { Cluster } from "../support/processes/cluster.ts";
-import { awaitQuiet, keyAt, medianOf, serverCpuMs, storeCpuMs, valueAt } from "./data-cluster.ts";
-import type { Row } from "./store-report.ts";
+import type { KVClient } from "../../../src/client/kv-client.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import type { Row } from "../store/report.ts";
+import { awaitQuiet, keyAt, medianOf, serverCpuMs, storeCpuMs, valueAt } from "./cluster.ts";
 
 const clientCount = 64;
 const batchKeys = 100;

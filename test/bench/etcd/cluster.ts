@@ -1,9 +1,9 @@
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { background, goProgram } from "../e2e/outside/programs.ts";
-import { freePorts } from "../support/processes/ports.ts";
-import { temporaryDirectory } from "../support/processes/processes.ts";
-import { until } from "../support/wait.ts";
+import { background, goProgram } from "../../e2e/outside/programs.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 /** Returns a URL that leads to `url`, and holds each byte back for `delayMs`. */
 function delayed(url, delayMs) {

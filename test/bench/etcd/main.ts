@@ -9,16 +9,16 @@
  * history between their keys), SIZE=10 (ten times as large), BUSY=1 (with busy cores and a busy disk)
  */
 
-import { goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { Cluster } from "../support/processes/cluster.ts";
-import { cleanUp, track } from "../support/processes/processes.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
-import { printTable, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { awaitIdle, diskWrittenBytes, totalCpuMs, totalMegabytes } from "./processes.ts";
-import { compareShape, shapeColumns } from "./shapes/compare.ts";
-import { shapes } from "./shapes/shapes.ts";
-import { median } from "./store-report.ts";
+import { goProgram, outputOf } from "../../e2e/outside/programs.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { compareShape, shapeColumns } from "../shapes/compare.ts";
+import { shapes } from "../shapes/shapes.ts";
+import { median } from "../store/report.ts";
+import { printTable, withSpread } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
+import { awaitIdle, diskWrittenBytes, totalCpuMs, totalMegabytes } from "../support/processes.ts";
+import { startEtcdCluster } from "./cluster.ts";
 import { workloads } from "./workloads.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];

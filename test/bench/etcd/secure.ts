@@ -5,15 +5,15 @@
  * @benchmark etcd's API with TLS and a login, interleaved with a secure etcd (needs Go):
  * ONLY=put,get,txn,list,watch,mutex,login, CLIENTS=1,64, ROUNDS=3, SECONDS=2, WARM_UP=1
  */
-import { goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { binary } from "../support/processes/binary.ts";
-import { track } from "../support/processes/processes.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { printTable, ratioWithSpread } from "./markdown.ts";
-import { namesOption, numberOption, numbersOption } from "./options.ts";
-import { awaitIdle, cpuUsDuring } from "./processes.ts";
-import { type SecureCluster, startSecureEtcd, startSecureKvraft } from "./secure-stores.ts";
-import { median } from "./store-report.ts";
+import { goProgram, outputOf } from "../../e2e/outside/programs.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { track } from "../../support/processes/processes.ts";
+import { median } from "../store/report.ts";
+import { runBenchmark } from "../support/benchmark.ts";
+import { printTable, ratioWithSpread } from "../support/markdown.ts";
+import { namesOption, numberOption, numbersOption } from "../support/options.ts";
+import { awaitIdle, cpuUsDuring } from "../support/processes.ts";
+import { type SecureCluster, startSecureEtcd, startSecureKvraft } from "../support/secure-stores.ts";
 
 const load = await goProgram("load");
 

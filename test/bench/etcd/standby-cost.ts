@@ -3,10 +3,10 @@
  * a second etcd that has no standby. Both share the machine with the standby, so their ratio is the cost within etcd.
  */
 import { readFileSync } from "node:fs";
-import { RealEtcd } from "../e2e/outside/standby/real-etcd.ts";
-import { EtcdStandby, recordAt } from "../e2e/outside/standby/standbys.ts";
-import { until } from "../support/wait.ts";
-import { printTable, withSpread } from "./markdown.ts";
+import { RealEtcd } from "../../e2e/outside/standby/real-etcd.ts";
+import { EtcdStandby, recordAt } from "../../e2e/outside/standby/standbys.ts";
+import { until } from "../../support/wait.ts";
+import { printTable, withSpread } from "../support/markdown.ts";
 
 const workMsMax = 600_000;
 const sliceMs = 250;

@@ -1,21 +1,21 @@
 /**
  * Three members of etcd, and a standby of three servers that forwards to them. Both sync their logs. etcd's Go client
  * writes to etcd as fast as it can while the lag is sampled, then to etcd and to the standby in turns, and then through
- * a promotion. Before that, etcd-standby-cost.ts measures what a standby costs etcd while it is not current.
+ * a promotion. Before that, standby-cost.ts measures what a standby costs etcd while it is not current.
  * ONLY=cost or ONLY=following runs one part.
  *
  * @benchmark The lag of a standby of etcd, forwarded and direct writes, its promotion, and its cost to etcd (needs Go):
  * ONLY=following or ONLY=cost, ROUNDS=5, SECONDS=3
  */
-import { goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { EtcdStandby, recordAt } from "../e2e/outside/standby/standbys.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
-import { measureCost } from "./etcd-standby-cost.ts";
-import { printTable, withSpread } from "./markdown.ts";
-import { numberOption } from "./options.ts";
-import { totalCpuMs } from "./processes.ts";
-import { median } from "./store-report.ts";
+import { goProgram, outputOf } from "../../e2e/outside/programs.ts";
+import { EtcdStandby, recordAt } from "../../e2e/outside/standby/standbys.ts";
+import { median } from "../store/report.ts";
+import { runBenchmark } from "../support/benchmark.ts";
+import { printTable, withSpread } from "../support/markdown.ts";
+import { numberOption } from "../support/options.ts";
+import { totalCpuMs } from "../support/processes.ts";
+import { startEtcdCluster } from "./cluster.ts";
+import { measureCost } from "./standby-cost.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
 const program = await goProgram("load");

@@ -1,8 +1,8 @@
 /** The workloads of `make bench NAME=etcd` for kvraft's own client. They are those of e2e/outside/go/load. */
 
-import { compare } from "../../src/client/writes/comparisons.ts";
-import { operations } from "../../src/client/writes/operations.ts";
-import { until } from "../support/wait.ts";
+import { compare } from "../../../src/client/writes/comparisons.ts";
+import { operations } from "../../../src/client/writes/operations.ts";
+import { until } from "../../support/wait.ts";
 
 const [small, large] = ["v".repeat(256), "v".repeat(2048)];
 const keyOf = (at) => `key/${String(at).padStart(6, "0")}`;

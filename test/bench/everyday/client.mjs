@@ -16,7 +16,9 @@ async function connect() {
     const client = new Etcd3({ hosts: ETCDCTL_ENDPOINTS, credentials, auth: { username, password } });
     return { get: (key) => client.get(key).string(), put: (key) => client.put(key).value(value).exec() };
   }
-  const { makeKVClient } = await import(new URL("../../dist/library/client/kv-client.js", import.meta.url));
+  const { makeKVClient } = await import(
+    new URL("../../../dist/library/client/kv-client.js", import.meta.url)
+  );
   const client = makeKVClient(endpoints, { timeoutMs: 30_000 });
   return { get: (key) => client.get(key), put: (key) => client.put(key, value) };
 }

@@ -2,14 +2,14 @@
  * @benchmark Idle servers, light load and single commands on secure clusters, compared with etcd (needs Go): ROUNDS=3,
  * ONLY=idle, RUNTIME=node (of the clients), OTHER=another binary of kvraft
  */
-import { goProgram } from "../e2e/outside/programs.ts";
-import { binary } from "../support/processes/binary.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { outputOf, startClient, startKvraft } from "./everyday-stores.ts";
-import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { cpuUsDuring } from "./processes.ts";
-import { logInAtGateway, startSecureEtcd } from "./secure-stores.ts";
+import { goProgram } from "../../e2e/outside/programs.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { runBenchmark } from "../support/benchmark.ts";
+import { printTable, ratioWithSpread, withSpread } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
+import { cpuUsDuring } from "../support/processes.ts";
+import { logInAtGateway, startSecureEtcd } from "../support/secure-stores.ts";
+import { outputOf, startClient, startKvraft } from "./stores.ts";
 
 const workloads = ["idle", "trickle", "get-1", "put-1", "get-64", "put-64", "command"];
 const commandCount = 60;

@@ -3,22 +3,17 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { background } from "../e2e/outside/programs.ts";
-import { cleanEnvironment } from "../support/processes/binary.ts";
-import { freePorts } from "../support/processes/ports.ts";
-import { temporaryDirectory, track } from "../support/processes/processes.ts";
+import { background } from "../../e2e/outside/programs.ts";
+import { cleanEnvironment } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory, track } from "../../support/processes/processes.ts";
 
 /**
  * Starts a client's process. `run` runs a workload there, and returns the number of calls. The runtime matters:
  * etcd needs much more CPU time for the same gets if its client runs on Bun.
  */
 export function startClient(kind, endpoints) {
-  const command = [
-    process.env["RUNTIME"] ?? "node",
-    join(import.meta.dir, "everyday-client.mjs"),
-    kind,
-    endpoints,
-  ];
+  const command = [process.env["RUNTIME"] ?? "node", join(import.meta.dir, "client.mjs"), kind, endpoints];
   const { ask, pid } = startAnswering(kind, command);
   return { run: async (name) => Number(await ask(name)), clientPid: pid };
 }

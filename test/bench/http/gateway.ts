@@ -1,4 +1,4 @@
-import { until } from "../support/wait.ts";
+import { until } from "../../support/wait.ts";
 
 export function base64(text: string): string {
   return Buffer.from(text).toBase64();

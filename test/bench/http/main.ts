@@ -2,19 +2,19 @@
  * @benchmark The HTTP API compared with etcd's JSON gateway, under wrk (needs Debian and Go): ONLY=get,page,put, ROUNDS=3,
  * SECONDS=3, KEYS=500, LOGIN=1, OTHER=another binary of kvraft
  */
-import { Prng } from "../../src/env/prng.ts";
-import { startWithHttp } from "../e2e/http-cluster.ts";
-import { binary } from "../support/processes/binary.ts";
-import { Cluster } from "../support/processes/cluster.ts";
-import { atEnd } from "../support/processes/processes.ts";
-import { checked, runBenchmark } from "./benchmark.ts";
-import { callInParallel } from "./callers.ts";
-import { keyAt, valueAt } from "./data-cluster.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
+import { Prng } from "../../../src/env/prng.ts";
+import { startWithHttp } from "../../e2e/http-cluster.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { atEnd } from "../../support/processes/processes.ts";
+import { keyAt, valueAt } from "../data/cluster.ts";
+import { startEtcdCluster } from "../etcd/cluster.ts";
+import { checked, runBenchmark } from "../support/benchmark.ts";
+import { callInParallel } from "../support/callers.ts";
+import { printTable, ratioWithSpread, withSpread } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
+import { awaitIdle, cpuUsDuring } from "../support/processes.ts";
 import { base64, callGateway, gatewayLeader } from "./gateway.ts";
-import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { awaitIdle, cpuUsDuring } from "./processes.ts";
 import { prepareWrk, type WrkRequest } from "./wrk.ts";
 
 type Kind = "get" | "put" | "page";

@@ -6,9 +6,9 @@
  * two parts
  */
 import { readFileSync } from "node:fs";
-import { startWithHttp } from "../e2e/http-cluster.ts";
-import { Cluster } from "../support/processes/cluster.ts";
-import { until } from "../support/wait.ts";
+import { startWithHttp } from "../../e2e/http-cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
 import { prepareWrk } from "./wrk.ts";
 
 const seconds = Number(process.argv[2] ?? process.env["SECONDS"] ?? 20);

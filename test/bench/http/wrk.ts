@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { outputOf } from "../e2e/outside/programs.ts";
-import { installDebianPackages } from "../support/processes/install.ts";
-import { temporaryDirectory } from "../support/processes/processes.ts";
+import { outputOf } from "../../e2e/outside/programs.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 
 export interface WrkRequest {
   readonly method: string;

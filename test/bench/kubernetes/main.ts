@@ -7,14 +7,14 @@
  */
 
 import { loadavg } from "node:os";
-import { Kubernetes } from "../e2e/outside/kubernetes.ts";
-import { Cluster } from "../support/processes/cluster.ts";
-import { cleanUp } from "../support/processes/processes.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
-import { KubernetesLoad } from "./kubernetes-load.ts";
-import { printFigures, printTable, rounded } from "./markdown.ts";
-import { numberOption } from "./options.ts";
-import { awaitIdle, totalCpuMs } from "./processes.ts";
+import { Kubernetes } from "../../e2e/outside/kubernetes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { startEtcdCluster } from "../etcd/cluster.ts";
+import { printFigures, printTable, rounded } from "../support/markdown.ts";
+import { numberOption } from "../support/options.ts";
+import { awaitIdle, totalCpuMs } from "../support/processes.ts";
+import { KubernetesLoad } from "./load.ts";
 
 const nodes = numberOption("NODES", 5000);
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 20)];

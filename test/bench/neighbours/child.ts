@@ -1,5 +1,5 @@
 /** A quiet or loud client of neighbours.ts, for the library and HTTP. It takes and prints what e2e/outside/go/load does. */
-import { makeKVClient } from "../../src/client/kv-client.ts";
+import { makeKVClient } from "../../../src/client/kv-client.ts";
 
 const flags = Object.fromEntries(process.argv.slice(2).map((flag) => flag.slice(1).split("=")));
 const [small, medium, large] = ["v".repeat(256), "v".repeat(16_384), Buffer.alloc(1_000_000, "v")];

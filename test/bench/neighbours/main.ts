@@ -8,19 +8,19 @@
  */
 
 import { join } from "node:path";
-import { goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { Cluster } from "../support/processes/cluster.ts";
-import { freePorts } from "../support/processes/ports.ts";
-import { cleanUp, track } from "../support/processes/processes.ts";
-import { runBenchmark } from "./benchmark.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
-import { printTable } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { awaitIdle, totalCpuMs } from "./processes.ts";
+import { goProgram, outputOf } from "../../e2e/outside/programs.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { startEtcdCluster } from "../etcd/cluster.ts";
+import { runBenchmark } from "../support/benchmark.ts";
+import { printTable } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
+import { awaitIdle, totalCpuMs } from "../support/processes.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 3), numberOption("SECONDS", 2)];
 const load = await goProgram("load");
-const child = [process.execPath, join(import.meta.dir, "neighbour-child.ts")];
+const child = [process.execPath, join(import.meta.dir, "child.ts")];
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 
 const floods = {

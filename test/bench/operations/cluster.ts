@@ -1,8 +1,8 @@
 import { readFileSync, rmSync } from "node:fs";
-import type { LoadResult } from "../../src/cli/bench/load.ts";
-import { Cluster, type ClusterOptions } from "../support/processes/cluster.ts";
-import { type Puts, putMany } from "../support/put-many.ts";
-import { cpuMsOf } from "./processes.ts";
+import type { LoadResult } from "../../../src/cli/bench/load.ts";
+import { Cluster, type ClusterOptions } from "../../support/processes/cluster.ts";
+import { type Puts, putMany } from "../../support/put-many.ts";
+import { cpuMsOf } from "../support/processes.ts";
 
 /** Starts a cluster of three with the default timings, runs `measure`, and removes the cluster with its files. */
 export async function withCluster<Result>(

@@ -1,7 +1,7 @@
-import type { Cluster } from "../support/processes/cluster.ts";
-import { loadClients, loadLeader } from "./cluster-load.ts";
-import { failuresOf, withCluster } from "./operations-cluster.ts";
-import { median, type Row } from "./store-report.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { median, type Row } from "../store/report.ts";
+import { loadClients, loadLeader } from "../support/cluster-load.ts";
+import { failuresOf, withCluster } from "./cluster.ts";
 
 const roundSeconds = 5;
 

@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { fill, withCluster } from "./operations-cluster.ts";
-import { count, type Row } from "./store-report.ts";
+import { count, type Row } from "../store/report.ts";
+import { fill, withCluster } from "./cluster.ts";
 
 const valueBytes = 256;
 /** Bytes of a put in the log and in a table besides its key and value, rounded up. */

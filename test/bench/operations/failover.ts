@@ -1,7 +1,7 @@
-import type { Cluster } from "../support/processes/cluster.ts";
-import { Workload } from "../support/workload.ts";
-import { withCluster } from "./operations-cluster.ts";
-import { median, type Row } from "./store-report.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { Workload } from "../../support/workload.ts";
+import { median, type Row } from "../store/report.ts";
+import { withCluster } from "./cluster.ts";
 
 const clientCount = 4;
 

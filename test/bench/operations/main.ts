@@ -12,13 +12,13 @@
  * ONLY=transfer,compaction,kills,replay,stops,directory,catch-up, BYTES=1000000000 (to transfer), ROUNDS=5, KILLS=20,
  * STOPS=10, ENTRIES=1000000 (to replay), PUTS=5000000, KEYS=10000, MISSED=1000000 (puts that a follower misses)
  */
-import { cleanUp } from "../support/processes/processes.ts";
-import { measureCompaction } from "./operations-compaction.ts";
-import { measureDirectory } from "./operations-directory.ts";
-import { measureKills, measureStops } from "./operations-failover.ts";
-import { measureReplay } from "./operations-replay.ts";
-import { measureCatchUp, measureTransfer } from "./operations-transfer.ts";
-import { printRows, type Row } from "./store-report.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { printRows, type Row } from "../store/report.ts";
+import { measureCompaction } from "./compaction.ts";
+import { measureDirectory } from "./directory.ts";
+import { measureKills, measureStops } from "./failover.ts";
+import { measureReplay } from "./replay.ts";
+import { measureCatchUp, measureTransfer } from "./transfer.ts";
 
 const measurements: Readonly<Record<string, () => Promise<Row[]>>> = {
   compaction: () => measureCompaction(numberOf("ROUNDS", 5)),

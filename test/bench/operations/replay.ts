@@ -1,6 +1,6 @@
-import { until } from "../support/wait.ts";
-import { fill, withCluster } from "./operations-cluster.ts";
-import { count, type Row } from "./store-report.ts";
+import { until } from "../../support/wait.ts";
+import { count, type Row } from "../store/report.ts";
+import { fill, withCluster } from "./cluster.ts";
 
 const valueBytes = 100;
 

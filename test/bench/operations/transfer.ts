@@ -1,9 +1,9 @@
-import type { LoadResult } from "../../src/cli/bench/load.ts";
-import type { Cluster } from "../support/processes/cluster.ts";
-import { until } from "../support/wait.ts";
-import { loadClients, loadLeader } from "./cluster-load.ts";
-import { failuresOf, fill, watchMemory, watchProcessors, withCluster } from "./operations-cluster.ts";
-import { count, median, type Row } from "./store-report.ts";
+import type { LoadResult } from "../../../src/cli/bench/load.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
+import { count, median, type Row } from "../store/report.ts";
+import { loadClients, loadLeader } from "../support/cluster-load.ts";
+import { failuresOf, fill, watchMemory, watchProcessors, withCluster } from "./cluster.ts";
 
 /** With values of this size a gigabyte is written in less than a minute. */
 const valueBytes = 4096;

@@ -10,11 +10,11 @@
  * the built stores), TMPDIR=/tmp (for the data; it must be on a real disk)
  */
 import { temporaryDirectory } from "../../support/processes/processes.ts";
-import { checked, runBenchmark } from "../benchmark.ts";
-import { roundTripMs, syncedWriteMs } from "../machine.ts";
-import { rounded } from "../markdown.ts";
-import { namesOption, numberOption, numbersOption } from "../options.ts";
-import { awaitIdle, totalMegabytes } from "../processes.ts";
+import { checked, runBenchmark } from "../support/benchmark.ts";
+import { roundTripMs, syncedWriteMs } from "../support/machine.ts";
+import { rounded } from "../support/markdown.ts";
+import { namesOption, numberOption, numbersOption } from "../support/options.ts";
+import { awaitIdle, totalMegabytes } from "../support/processes.ts";
 import { type PeerName, peers } from "./commands.ts";
 import { mainClients, Report } from "./report.ts";
 import { type Run, type System, startKvraft, startPeer } from "./systems.ts";

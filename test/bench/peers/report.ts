@@ -1,5 +1,5 @@
-import { type Figure, printFigures, printTable, rounded, withSpread } from "../markdown.ts";
-import { median } from "../store-report.ts";
+import { median } from "../store/report.ts";
+import { type Figure, printFigures, printTable, rounded, withSpread } from "../support/markdown.ts";
 import type { Figures, Run, System } from "./systems.ts";
 
 /** Most ratios are for this number of clients. */

@@ -3,9 +3,9 @@ import { join, resolve } from "node:path";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { temporaryDirectory, track } from "../../support/processes/processes.ts";
-import { checked } from "../benchmark.ts";
-import { fillKeys, loadLeader, type Measured, pidsOf } from "../cluster-load.ts";
-import { totalCpuMs } from "../processes.ts";
+import { checked } from "../support/benchmark.ts";
+import { fillKeys, loadLeader, type Measured, pidsOf } from "../support/cluster-load.ts";
+import { totalCpuMs } from "../support/processes.ts";
 import { type PeerName, peers } from "./commands.ts";
 
 export interface Run {

@@ -2,14 +2,14 @@
  * @benchmark The top functions and the counters of leader and follower (needs perf, and a binary that is compiled ahead
  * of time): ONLY=put,get,scan, SECONDS=5, WARM_UP=6, TOP=20, CLIENTS=64, KEYS=100000, BYTES=256 (of a value)
  */
-import { counterTable } from "../../src/cli/status/counter-table.ts";
-import type { NodeStatus } from "../../src/client/kv-client.ts";
-import { Cluster } from "../support/processes/cluster.ts";
-import { checked, runBenchmark } from "./benchmark.ts";
-import { type ClusterLoad, fillKeys, loadClients, loadLeader } from "./cluster-load.ts";
-import { printTable, rounded } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { cpuMsOf } from "./processes.ts";
+import { counterTable } from "../../../src/cli/status/counter-table.ts";
+import type { NodeStatus } from "../../../src/client/kv-client.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { checked, runBenchmark } from "../support/benchmark.ts";
+import { type ClusterLoad, fillKeys, loadClients, loadLeader } from "../support/cluster-load.ts";
+import { printTable, rounded } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
+import { cpuMsOf } from "../support/processes.ts";
 import { Samples } from "./samples.ts";
 
 const kinds = namesOption("ONLY", ["put", "get", "scan"]);

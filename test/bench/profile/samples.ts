@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { temporaryDirectory, track } from "../support/processes/processes.ts";
+import { temporaryDirectory, track } from "../../support/processes/processes.ts";
 
 const samplesPerSecond = 2000;
 

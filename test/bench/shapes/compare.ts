@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { background, goProgram } from "../../e2e/outside/programs.ts";
 import { binary } from "../../support/processes/binary.ts";
 import { temporaryDirectory, track } from "../../support/processes/processes.ts";
-import { startEtcdCluster } from "../etcd-cluster.ts";
-import { withSpread } from "../markdown.ts";
-import { namesOption, numberOption } from "../options.ts";
-import { awaitIdle, totalCpuMs, totalMegabytes } from "../processes.ts";
-import { median } from "../store-report.ts";
+import { startEtcdCluster } from "../etcd/cluster.ts";
+import { median } from "../store/report.ts";
+import { withSpread } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
+import { awaitIdle, totalCpuMs, totalMegabytes } from "../support/processes.ts";
 import { aging, shapes } from "./shapes.ts";
 import { runByLibrary } from "./steps.ts";
 

@@ -3,16 +3,16 @@
  * ONLY=steady-2k,hot, OTHERS=binary, STORES=etcd,kvraft, SIZE=1, ROUNDS=3, NODES=3
  */
 import { $ } from "bun";
-import { binary } from "../support/processes/binary.ts";
-import { cleanUp } from "../support/processes/processes.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
-import { printTable, rounded, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
-import { mountOwnDisk } from "./own-disk.ts";
-import { awaitIdle, totalCpuMs, totalDirtiedBytes } from "./processes.ts";
-import { runByGo } from "./shapes/compare.ts";
-import { steadyWorkloads } from "./steady-workloads.ts";
-import { median } from "./store-report.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { startEtcdCluster } from "../etcd/cluster.ts";
+import { runByGo } from "../shapes/compare.ts";
+import { median } from "../store/report.ts";
+import { printTable, rounded, withSpread } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
+import { mountOwnDisk } from "../support/own-disk.ts";
+import { awaitIdle, totalCpuMs, totalDirtiedBytes } from "../support/processes.ts";
+import { steadyWorkloads } from "./workloads.ts";
 
 const [rounds, nodes] = [numberOption("ROUNDS", 3), numberOption("NODES", 3)];
 // A timeout is a result, and must not end the run.

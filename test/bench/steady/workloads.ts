@@ -6,7 +6,7 @@
  * - `compact` drops the history except for the last `back` revisions, and `defragment` asks each member in turn.
  * - `pause` waits for `ms`, and `probe` starts a small client that prints its latencies.
  */
-import { fill, puts, shapes, step } from "./shapes/shapes.ts";
+import { fill, puts, shapes, step } from "../shapes/shapes.ts";
 
 const compactions = 5;
 

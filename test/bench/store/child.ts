@@ -16,7 +16,7 @@ export interface PartOptions {
 
 export function partOptions(): PartOptions {
   const text = process.argv[2];
-  if (text === undefined) throw new Error("A part is started by `bun test/bench/store.ts`");
+  if (text === undefined) throw new Error("A part is started by `bun test/bench/store/main.ts`");
   return JSON.parse(text);
 }
 

@@ -2,10 +2,10 @@
  * A part of the store's benchmark: LevelDB itself, with batches of 64 puts, the same write buffer, and no compression.
  */
 
-import { endPart, partOptions, progress } from "./store-child.ts";
-import { directoryBytes } from "./store-files.ts";
-import { type ProcessorTime, processorTime, processorTimeSince } from "./store-processor.ts";
-import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled } from "./store-workload.ts";
+import { endPart, partOptions, progress } from "./child.ts";
+import { directoryBytes } from "./files.ts";
+import { type ProcessorTime, processorTime, processorTimeSince } from "./processor.ts";
+import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled } from "./workload.ts";
 
 export interface ClassicLevelFigures {
   /** The reason why there are no other figures. */

@@ -1,7 +1,7 @@
 /** The second table of `make bench NAME=store`: the embedded database with its log, beside other embedded databases. */
 import { isInstalled, subjects } from "./embedded-subjects.ts";
-import type { Parts } from "./store-parts.ts";
-import { count, median } from "./store-report.ts";
+import type { Parts } from "./parts.ts";
+import { count, median } from "./report.ts";
 
 /** For each database, the figures of each round. */
 export type EmbeddedFigures = Record<string, Record<string, number>[]>;

@@ -1,7 +1,7 @@
 /** The databases that embedded.ts compares, behind one interface. All have their default options. */
 import { Database } from "bun:sqlite";
 import { createRequire } from "node:module";
-import type { KvraftLevel } from "../../src/leveldb/embedded/kvraft-level.ts";
+import type { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
 
 export interface Put {
   readonly type: "put";
@@ -26,7 +26,7 @@ const load = createRequire(import.meta.url);
 /** Each function loads only its own modules, so that the others do not count as its memory. */
 export const subjects: Record<string, () => Open | Promise<Open>> = {
   KvraftLevel: async () =>
-    levelOpener((await import("../../src/leveldb/embedded/kvraft-level.ts")).KvraftLevel),
+    levelOpener((await import("../../../src/leveldb/embedded/kvraft-level.ts")).KvraftLevel),
   "classic-level": () => levelOpener(load("classic-level").ClassicLevel),
   "kvraft/leveldb": directOpener,
   "bun:sqlite": () => openSqlite,
@@ -62,7 +62,7 @@ function levelOpener(Level: typeof KvraftLevel): Open {
 }
 
 async function directOpener(): Promise<Open> {
-  const { LevelDB, WriteBatch } = await import("../../src/leveldb/embedded/embedded-level-db.ts");
+  const { LevelDB, WriteBatch } = await import("../../../src/leveldb/embedded/embedded-level-db.ts");
   return (directory) => {
     const database = LevelDB.open(directory, { createIfMissing: true });
     const batch = new WriteBatch();

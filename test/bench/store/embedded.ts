@@ -1,9 +1,9 @@
 /** Measures one database for embedded.ts. Each kind of write begins with an empty directory, and includes the close. */
 import { mkdirSync, rmSync } from "node:fs";
+import { endPart, partOptions } from "./child.ts";
 import { type Put, subjects } from "./embedded-subjects.ts";
-import { endPart, partOptions } from "./store-child.ts";
-import { directoryBytes } from "./store-files.ts";
-import { keyBytes, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
+import { directoryBytes } from "./files.ts";
+import { keyBytes, StoreWorkload, shuffled, valueBytes } from "./workload.ts";
 
 const { directory: parent, seed, keys, subject } = partOptions();
 const directory = `${parent}/database`;

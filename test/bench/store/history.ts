@@ -2,13 +2,13 @@
  * A part of the store's benchmark: what history costs. Writes all keys, overwrites all of them in random order, and waits
  * until all merges are done. `history` is the number of sequence numbers that stay readable; 0 for a store without history.
  */
-import { realEnv } from "../../src/env/real-env.ts";
-import { Store } from "../../src/leveldb/store.ts";
-import { endPart, partOptions } from "./store-child.ts";
-import { directoryBytes, directoryMark } from "./store-files.ts";
-import { Turns } from "./store-heartbeat.ts";
-import { processorTime, processorTimeSince } from "./store-processor.ts";
-import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
+import { realEnv } from "../../../src/env/real-env.ts";
+import { Store } from "../../../src/leveldb/store.ts";
+import { endPart, partOptions } from "./child.ts";
+import { directoryBytes, directoryMark } from "./files.ts";
+import { Turns } from "./heartbeat.ts";
+import { processorTime, processorTimeSince } from "./processor.ts";
+import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./workload.ts";
 
 export interface HistoryFigures {
   /** CPU time for each put: of the thread that writes, and of all threads with all flushes and merges. */

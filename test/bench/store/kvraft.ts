@@ -2,13 +2,13 @@
  * A part of the store's benchmark: the store of kvraft. Writes all keys, reads them, overwrites all of them once in
  * random order, waits until all merges are done, and reads them again.
  */
-import { realEnv } from "../../src/env/real-env.ts";
-import { Store } from "../../src/leveldb/store.ts";
-import { endPart, endProgress, partOptions, progress } from "./store-child.ts";
-import { directoryBytes, directoryMark } from "./store-files.ts";
-import { Heartbeat, nowMs, type Span, type Stops, Turns } from "./store-heartbeat.ts";
-import { type ProcessorTime, processorTime, processorTimeSince } from "./store-processor.ts";
-import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
+import { realEnv } from "../../../src/env/real-env.ts";
+import { Store } from "../../../src/leveldb/store.ts";
+import { endPart, endProgress, partOptions, progress } from "./child.ts";
+import { directoryBytes, directoryMark } from "./files.ts";
+import { Heartbeat, nowMs, type Span, type Stops, Turns } from "./heartbeat.ts";
+import { type ProcessorTime, processorTime, processorTimeSince } from "./processor.ts";
+import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./workload.ts";
 
 export interface ReadFigures {
   readonly runs: number;

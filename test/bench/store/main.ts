@@ -14,16 +14,16 @@
  * SQLITE_ROUNDS=1, JSON=1
  */
 import { cpus } from "node:os";
-import { measureEmbedded, printEmbedded } from "./embedded.ts";
-import type { ClassicLevelFigures } from "./store-classic-level.ts";
-import type { HistoryFigures } from "./store-history.ts";
-import type { KvraftFigures } from "./store-kvraft.ts";
-import type { MapFigures } from "./store-map.ts";
-import type { OpenFigures } from "./store-open.ts";
-import { Parts } from "./store-parts.ts";
-import { count, printRows, type Round, rowsOf } from "./store-report.ts";
-import type { SqliteFigures } from "./store-sqlite.ts";
-import { keyBytes, valueBytes } from "./store-workload.ts";
+import type { ClassicLevelFigures } from "./classic-level.ts";
+import { measureEmbedded, printEmbedded } from "./embedded-report.ts";
+import type { HistoryFigures } from "./history.ts";
+import type { KvraftFigures } from "./kvraft.ts";
+import type { MapFigures } from "./map.ts";
+import type { OpenFigures } from "./open.ts";
+import { Parts } from "./parts.ts";
+import { count, printRows, type Round, rowsOf } from "./report.ts";
+import type { SqliteFigures } from "./sqlite.ts";
+import { keyBytes, valueBytes } from "./workload.ts";
 
 const keys = option("KEYS", 1_000_000, 1000, 100_000_000);
 const embeddedKeys = Math.min(keys, option("EMBEDDED_KEYS", 300_000, 1000, 100_000_000));

@@ -1,7 +1,7 @@
 /** A part of the store's benchmark: the same puts into a Map. Every store needs at least this time. */
-import { endPart, partOptions, progress } from "./store-child.ts";
-import { Turns } from "./store-heartbeat.ts";
-import { batchPuts, StoreBatch, StoreWorkload } from "./store-workload.ts";
+import { endPart, partOptions, progress } from "./child.ts";
+import { Turns } from "./heartbeat.ts";
+import { batchPuts, StoreBatch, StoreWorkload } from "./workload.ts";
 
 export interface MapFigures {
   readonly keys: number;

@@ -1,7 +1,7 @@
 /** A part of the store's benchmark: opens the store of another part, as a node does at its start. */
-import { realEnv } from "../../src/env/real-env.ts";
-import { Store } from "../../src/leveldb/store.ts";
-import { endPart, partOptions } from "./store-child.ts";
+import { realEnv } from "../../../src/env/real-env.ts";
+import { Store } from "../../../src/leveldb/store.ts";
+import { endPart, partOptions } from "./child.ts";
 
 export interface OpenFigures {
   readonly openMs: number;

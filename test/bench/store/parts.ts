@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
-import type { PartOptions } from "./store-child.ts";
-import { directoryBytes } from "./store-files.ts";
-import { Heartbeat, nowMs, type Span, type Stops } from "./store-heartbeat.ts";
+import type { PartOptions } from "./child.ts";
+import { directoryBytes } from "./files.ts";
+import { Heartbeat, nowMs, type Span, type Stops } from "./heartbeat.ts";
 
 const sampleEveryMs = 50;
 /** The timeout of a part: more than the time for ten million keys on a slow disk. */
@@ -63,7 +63,7 @@ export class Parts {
   ): Promise<{ figures: Figures; watch: Watch }> {
     const directory = join(this.directory, place);
     mkdirSync(directory, { recursive: true });
-    const program = new URL(`store-${name}.ts`, import.meta.url).pathname;
+    const program = new URL(`${name}.ts`, import.meta.url).pathname;
     const watch = new Watch(directory);
     const profile = process.env["PROFILE"];
     const child = Bun.spawn(

@@ -1,12 +1,12 @@
 /** Summarizes the rounds of the store's benchmark: medians, comparisons, and whether the goals are met. */
-import type { ClassicLevelFigures } from "./store-classic-level.ts";
-import type { Stops } from "./store-heartbeat.ts";
-import type { HistoryFigures } from "./store-history.ts";
-import type { KvraftFigures } from "./store-kvraft.ts";
-import type { MapFigures } from "./store-map.ts";
-import type { OpenFigures } from "./store-open.ts";
-import type { ProcessorTime } from "./store-processor.ts";
-import type { SqliteFigures } from "./store-sqlite.ts";
+import type { ClassicLevelFigures } from "./classic-level.ts";
+import type { Stops } from "./heartbeat.ts";
+import type { HistoryFigures } from "./history.ts";
+import type { KvraftFigures } from "./kvraft.ts";
+import type { MapFigures } from "./map.ts";
+import type { OpenFigures } from "./open.ts";
+import type { ProcessorTime } from "./processor.ts";
+import type { SqliteFigures } from "./sqlite.ts";
 
 export interface Round {
   readonly map: MapFigures;

@@ -4,10 +4,10 @@
  * order of their keys.
  */
 import { Database } from "bun:sqlite";
-import { endPart, partOptions, progress } from "./store-child.ts";
-import { directoryBytes } from "./store-files.ts";
-import { type ProcessorTime, processorTime, processorTimeSince } from "./store-processor.ts";
-import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
+import { endPart, partOptions, progress } from "./child.ts";
+import { directoryBytes } from "./files.ts";
+import { type ProcessorTime, processorTime, processorTimeSince } from "./processor.ts";
+import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./workload.ts";
 
 export interface SqliteFigures {
   /** The number of measured puts, and of the puts before them. */

@@ -2,8 +2,8 @@
  * Keys and values for the store's benchmark. A key is computed from its index, so ten million keys take no memory. Each
  * value differs from all others.
  */
-import { Prng } from "../../src/env/prng.ts";
-import { copyRange } from "../../src/lib/bytes.ts";
+import { Prng } from "../../../src/env/prng.ts";
+import { copyRange } from "../../../src/lib/bytes.ts";
 
 export const keyBytes = 16;
 export const valueBytes = 256;

@@ -1,4 +1,4 @@
-import { cleanUp } from "../support/processes/processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 
 /** Runs a benchmark. Then ends its processes and removes its directories, also after an error or a signal. */
 export async function runBenchmark(run: () => Promise<void>): Promise<void> {

@@ -1,9 +1,9 @@
 /** The load generator of `kvraft bench`, for clusters that a benchmark has started. */
-import { Load, type LoadResult } from "../../src/cli/bench/load.ts";
-import { Workload, type WorkloadOptions } from "../../src/cli/bench/workload.ts";
-import { clientEndsOf, type KVClient, makeKVClient } from "../../src/client/kv-client.ts";
-import { BunClock } from "../../src/env/bun-clock.ts";
-import type { Cluster } from "../support/processes/cluster.ts";
+import { Load, type LoadResult } from "../../../src/cli/bench/load.ts";
+import { Workload, type WorkloadOptions } from "../../../src/cli/bench/workload.ts";
+import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
+import { BunClock } from "../../../src/env/bun-clock.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
 import { totalCpuMs } from "./processes.ts";
 
 export interface ClusterLoad extends Partial<WorkloadOptions> {

@@ -5,9 +5,9 @@
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Socket, SocketHandler } from "bun";
-import { Latencies } from "../../src/cli/bench/latencies.ts";
-import { freePorts } from "../support/processes/ports.ts";
-import { track } from "../support/processes/processes.ts";
+import { Latencies } from "../../../src/cli/bench/latencies.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { track } from "../../support/processes/processes.ts";
 
 const fileBytes = 16 * 1024 * 1024;
 const measureMs = 500;

@@ -1,4 +1,4 @@
-import { median } from "./store-report.ts";
+import { median } from "../store/report.ts";
 
 /** Prints a table as Markdown, with aligned columns. A number keeps three digits, and NaN becomes "-". */
 export function printTable(heads: readonly string[], rows: readonly (readonly (string | number)[])[]): void {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { $ } from "bun";
-import { atEnd, temporaryDirectory } from "../support/processes/processes.ts";
+import { atEnd, temporaryDirectory } from "../../support/processes/processes.ts";
 
 export interface OwnDisk {
   readonly path: string;

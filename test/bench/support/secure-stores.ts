@@ -1,12 +1,12 @@
 /** Clusters of three members that encrypt all traffic, and whose clients log in. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { background, goProgram } from "../e2e/outside/programs.ts";
-import { TestCa } from "../support/certificates.ts";
-import { freePorts } from "../support/processes/ports.ts";
-import { temporaryDirectory } from "../support/processes/processes.ts";
-import { until } from "../support/wait.ts";
-import { outputOf } from "./everyday-stores.ts";
+import { background, goProgram } from "../../e2e/outside/programs.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
+import { outputOf } from "../everyday/stores.ts";
 
 /** `urls` serve etcd's API. `ca` is the path of the CA's certificate. */
 export interface SecureCluster {

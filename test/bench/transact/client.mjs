@@ -24,7 +24,9 @@ async function connect() {
     };
     return (from, to) => client.stm(options).transact((tx) => (from === to ? count(tx) : move(tx, from, to)));
   }
-  const { makeKVClient } = await import(new URL("../../dist/library/client/kv-client.js", import.meta.url));
+  const { makeKVClient } = await import(
+    new URL("../../../dist/library/client/kv-client.js", import.meta.url)
+  );
   const client = makeKVClient(endpoints.split(","));
   let jobs = 0;
   if (kind === "quota")

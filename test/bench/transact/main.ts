@@ -6,16 +6,16 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { cleanEnvironment } from "../support/processes/binary.ts";
-import { Cluster } from "../support/processes/cluster.ts";
-import { temporaryDirectory, track } from "../support/processes/processes.ts";
-import { until } from "../support/wait.ts";
-import { checked, runBenchmark } from "./benchmark.ts";
-import { startEtcdCluster } from "./etcd-cluster.ts";
-import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
-import { namesOption, numberOption } from "./options.ts";
+import { cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
+import { startEtcdCluster } from "../etcd/cluster.ts";
+import { checked, runBenchmark } from "../support/benchmark.ts";
+import { printTable, ratioWithSpread, withSpread } from "../support/markdown.ts";
+import { namesOption, numberOption } from "../support/options.ts";
 
-const root = join(import.meta.dir, "../..");
+const root = join(import.meta.dir, "../../..");
 const [rounds, seconds] = [numberOption("ROUNDS", 3), numberOption("SECONDS", 3)];
 /** The number of accounts, and that of client processes. */
 const transferLoads = [
@@ -31,12 +31,7 @@ const counterLoads = [
 const jobCount = 400;
 
 function startClient(kind, endpoints) {
-  const command = [
-    process.env["RUNTIME"] ?? "node",
-    join(import.meta.dir, "transact-client.mjs"),
-    kind,
-    endpoints,
-  ];
+  const command = [process.env["RUNTIME"] ?? "node", join(import.meta.dir, "client.mjs"), kind, endpoints];
   const child = track(Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit" }));
   const lines = createInterface({ input: Readable.fromWeb(child.stdout) })[Symbol.asyncIterator]();
   return async (...numbers) => {

@@ -8,14 +8,14 @@
  * @benchmark Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
  */
 import { join } from "node:path";
-import type { Watch } from "../../src/client/kv-client.ts";
-import type { Cluster } from "../support/processes/cluster.ts";
-import { cleanUp, track } from "../support/processes/processes.ts";
-import { keyAt, medianOf, serverCpuMs } from "./data-cluster.ts";
-import { put, Writers } from "./data-writes.ts";
-import { watchMemory, withCluster } from "./operations-cluster.ts";
-import { cpuMsOf } from "./processes.ts";
-import { printRows, type Row } from "./store-report.ts";
+import type { Watch } from "../../../src/client/kv-client.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { keyAt, medianOf, serverCpuMs } from "../data/cluster.ts";
+import { put, Writers } from "../data/writes.ts";
+import { watchMemory, withCluster } from "../operations/cluster.ts";
+import { printRows, type Row } from "../store/report.ts";
+import { cpuMsOf } from "../support/processes.ts";
 
 const { ROUNDS = "5", ONLY = "idle,busy,unread", CLIENTS = "10,100" } = process.env;
 const busyWatches = 1000;
@@ -100,7 +100,7 @@ async function runBusy(cluster: Cluster, clientCount: number, puts: number, unre
   const memories = cluster.servers.map(({ pid }) => watchMemory(pid));
   const [serversMs, clientsMs] = [serverCpuMs(cluster), cpuMsOf(process.pid)];
   const writer = track(
-    Bun.spawn([process.execPath, join(import.meta.dir, "watch-writer.ts"), cluster.endpoints, `${puts}`]),
+    Bun.spawn([process.execPath, join(import.meta.dir, "writer.ts"), cluster.endpoints, `${puts}`]),
   );
   const readAll = (some: readonly Watch[]) => Promise.all(some.map((watch) => arrivalsOf(watch, from, puts)));
   const [arrivals, acknowledged] = await Promise.all([

@@ -2,8 +2,8 @@
  * Puts 1000 keys a second, in a process of its own, so that busy watchers do not delay the acknowledgements. The arguments
  * are the servers and the number of puts. Prints the time of each acknowledgement as JSON, in ms since 1970.
  */
-import { makeKVClient } from "../../src/client/kv-client.ts";
-import { valueAt } from "./data-cluster.ts";
+import { makeKVClient } from "../../../src/client/kv-client.ts";
+import { valueAt } from "../data/cluster.ts";
 
 const [servers, count] = process.argv.slice(2);
 const client = makeKVClient(`kvraft://${servers}`, { timeoutMs: 60_000 });

@@ -1,6 +1,6 @@
 // Load runs one workload through etcd's own client, and prints the requests per second, their number, and their p99 and
 // median in ms.
-// With -prepare, it writes the data of the workload instead. test/bench/workloads.ts has the same ones for kvraft's client.
+// With -prepare, it writes the data of the workload instead. test/bench/etcd/workloads.ts has the same ones for kvraft's client.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Steps runs a list of steps through etcd's own client: steps ENDPOINTS JSON. test/bench/shapes/steps.ts explains them, and
-// has the same ones for kvraft's client. test/bench/steady-workloads.ts explains the steps that only this program has.
+// has the same ones for kvraft's client. test/bench/steady/workloads.ts explains the steps that only this program has.
 package main
 
 import (
