@@ -4,6 +4,7 @@ import type { ClientTlsConfig } from "../config/config.ts";
 import type { Bytes, Encoding } from "../lib/bytes.ts";
 import type { DialCredentials } from "../rpc/dial-credentials.ts";
 import type { InterruptStatus } from "./exit-status.ts";
+import type { Target } from "./target.ts";
 
 /**
  * The parts of the outside world that a command uses. Tests pass a `Context` that exists only in memory. Some commands also
@@ -42,7 +43,7 @@ export interface Context {
     servers: readonly Address[],
     timeoutMs: number,
     clusterId?: string,
-    options?: KVClientOptions & { readonly credentials?: DialCredentials },
+    options?: OpenClientOptions,
   ): Promise<Client>;
   /** Whether any client of this process has ever had a connection. */
   readonly hasReachedServer?: () => boolean;
@@ -64,6 +65,8 @@ export interface Context {
   readonly prompt?: PromptContext;
 }
 
+export type OpenClientOptions = KVClientOptions & { readonly credentials?: DialCredentials };
+
 export interface OpenFile {
   /** The size of the file in bytes; 0 when it is not known. */
   readonly bytes: number;
@@ -76,10 +79,7 @@ export interface PromptContext {
   readonly isForPeople: boolean;
   /** The client that all commands of the prompt share. */
   readonly client: Client;
-  /** The request timeout of `client`, in ms. Undefined if it uses the default. */
-  readonly timeoutMs: number | undefined;
-  /** The setting `backup.keyFile` of the server configuration through which `client` found the cluster. */
-  readonly backupKeyFile?: string | undefined;
+  readonly target: Target;
 }
 
 /** The public members of the library's client. Without the private ones, a test can pass a client of its own. */
@@ -245,10 +245,6 @@ export interface Settings {
   readonly endpoints: string | undefined;
   readonly user?: string | undefined;
   readonly timeoutMs: number | undefined;
-  /** The request timeout of the client that all commands in `repl` share. Unset outside the interactive prompt. */
-  readonly clientTimeoutMs?: number;
-  /** Becomes `PromptContext.backupKeyFile`. Unset outside the interactive prompt. */
-  readonly backupKeyFile?: string | undefined;
   readonly tls?: ClientTlsConfig;
   readonly format: "plain" | "json";
   readonly encoding: Encoding;

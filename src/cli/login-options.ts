@@ -1,11 +1,11 @@
 import { passwordBytesMax } from "../api/calls/users.ts";
 import type { LoginOptions, Secret } from "../client/client-options.ts";
 import { passwordIn, usablePassword } from "../client/connection-rules.ts";
+import { isOpenDescriptor } from "../env/disk/read-given-file.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { nameBytesMax } from "../wire/users/user-change.ts";
 import type { Context, Settings } from "./context.ts";
-import { givenUser, hasOwnLogin } from "./endpoints.ts";
 
 /**
  * Returns the user name (--user or KVRAFT_USER) and the password to log in with, or `{}` if no user is given. The password
@@ -17,9 +17,8 @@ export async function loginOptions(context: Context, settings: Settings): Promis
   return { user: nameArgument("user", user), password: await passwordOf(context, user) };
 }
 
-/** Whether the command has a user name, a URL with a login, or a client certificate. */
-export async function isGivenLogin(context: Context, settings: Settings): Promise<boolean> {
-  return givenUser(context, settings) !== undefined || hasOwnLogin(context, settings);
+export function givenUser({ environment }: Context, settings: Settings): string | undefined {
+  return settings.user ?? (environment.KVRAFT_USER || undefined);
 }
 
 async function passwordOf(context: Context, user: string): Promise<Secret> {
@@ -35,6 +34,8 @@ async function passwordOf(context: Context, user: string): Promise<Secret> {
         throw fail(`the file ${JSON.stringify(path)} of KVRAFT_PASSWORD_FILE does not exist`);
       return passwordIn(content, `in ${JSON.stringify(path)}`);
     };
+    // A pipe can be read only once.
+    if (isOpenDescriptor(path)) return read();
     // Read the password file now, so that an error ends the command at once. After a refused login, it is read again.
     const unused = [await read()];
     return () => unused.pop() ?? read();

@@ -1,22 +1,29 @@
 import { formatAddress } from "../address/address.ts";
-import { defaultTimeoutMs } from "../config/config.ts";
-import type { Client, Context, Settings } from "./context.ts";
-import {
-  checkTlsForPassword,
-  defaultSource,
-  type Endpoints,
-  resolveEndpoints,
-  startAdvice,
-} from "./endpoints.ts";
+import type { Client, Context, OpenClientOptions, Settings } from "./context.ts";
 import { exitStatus, failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
-import { loginOptions } from "./login-options.ts";
+import { resolveTarget } from "./resolve-target.ts";
+import { defaultSource, type Target } from "./target.ts";
 
-type Run = (client: Client, timeoutMs: number) => Promise<number>;
+type Run = (client: Client, target: Target) => Promise<number>;
+
+const startAdvice = [
+  "To start a server:       kvraft server kvraft.yml",
+  "To write that file:      kvraft init",
+  "For a server elsewhere:  add -e HOST:PORT, or set KVRAFT_ENDPOINTS",
+].join("\n");
 
 interface Options {
   readonly endsSoon?: boolean;
-  /** For a caller that has resolved them already: a configuration in a pipe can be read only once. */
-  readonly endpoints?: Endpoints | undefined;
+  /** For a caller that has resolved the target already. */
+  readonly target?: Target | undefined;
+}
+
+export async function clientOptionsOf({ login, keyHolder, tls, source }: Target): Promise<OpenClientOptions> {
+  return {
+    ...(await login()),
+    ...(keyHolder ? { credentials: keyHolder.credentials, usesCertificate: true } : tls && { tls }),
+    ...(source === defaultSource && { guessesServers: true }),
+  };
 }
 
 /** Like `withClient`, for a short command such as `put`. It may shorten the search for a second cluster. */
@@ -33,24 +40,16 @@ export async function withClient(
   context: Context,
   settings: Settings,
   run: Run,
-  { endsSoon = false, endpoints }: Options = {},
+  { endsSoon = false, target: resolved }: Options = {},
 ): Promise<number> {
-  if (context.prompt !== undefined)
-    return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
-  const { servers, timeoutMs, clusterId, source, tls, url, keyHolder } =
-    endpoints ?? (await resolveEndpoints(context, settings));
-  const login = { ...url?.login, ...(await loginOptions(context, settings)) };
-  if (login.password !== undefined && url === undefined) await checkTlsForPassword(context, settings);
-  const isGuess = source === defaultSource;
-  const lacksServer = (): boolean => isGuess && context.hasReachedServer?.() === false;
-  const client = await context.openClient(servers, timeoutMs, clusterId, {
-    ...login,
-    endsSoon,
-    ...(keyHolder ? { credentials: keyHolder.credentials, usesCertificate: true } : tls && { tls }),
-    ...(isGuess && { guessesServers: true }),
-  });
+  if (context.prompt !== undefined) return run(context.prompt.client, context.prompt.target);
+  const target = resolved ?? (await resolveTarget(context, settings));
+  const { servers, timeoutMs, clusterId, source } = target;
+  const options = await clientOptionsOf(target);
+  const lacksServer = (): boolean => source === defaultSource && context.hasReachedServer?.() === false;
+  const client = await context.openClient(servers, timeoutMs, clusterId, { ...options, endsSoon });
   try {
-    const status = await run(client, timeoutMs);
+    const status = await run(client, target);
     if (status === exitStatus.notDone && lacksServer()) context.stderr.write(`${startAdvice}\n`);
     return status;
   } catch (error) {
@@ -58,7 +57,7 @@ export async function withClient(
       context.stderr.write(`kvraft: tried ${servers.map(formatAddress).join(",")} (from ${source})\n`);
       if (lacksServer() && settings.format === "plain") (error as Error).message += `\n${startAdvice}`;
     }
-    if (reportedCodeOf(error) === "ErrUnauthenticated" && login.user === undefined)
+    if (reportedCodeOf(error) === "ErrUnauthenticated" && options.user === undefined)
       (error as Error).message += " (--user NAME or KVRAFT_USER names the user)";
     throw error;
   } finally {

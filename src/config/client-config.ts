@@ -5,9 +5,10 @@ import { GivenSettings } from "./given-settings.ts";
 import { byHostName } from "./own-place.ts";
 import { readClusterId, readDuration } from "./scalars.ts";
 import { readClientTls } from "./security-settings.ts";
-import { parseServerConfig, serverKeys } from "./server-config.ts";
+import { parseServerConfig } from "./server-config.ts";
 import { readServers } from "./server-list.ts";
-import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
+import { hasServerKeys } from "./server-outline.ts";
+import { Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
  * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Adds the file's settings
@@ -48,17 +49,6 @@ export function parseClientConfig(
   problems.throwIfAny();
   assert(servers !== undefined && timeoutMs !== undefined, "a configuration without problems lacks nothing");
   return { servers: servers.map(addressOf), clusterId, timeoutMs, ...(tls && { tls }) };
-}
-
-/** Whether a configuration file has a setting that only a server takes. */
-export function isServerFile(text: string, fileName: string): boolean {
-  return hasServerKeys(
-    parseMapping(text, new Problems(fileName), "a mapping with the key servers", new GivenSettings({})),
-  );
-}
-
-function hasServerKeys(file: Mapping): boolean {
-  return serverKeys.some((key) => key !== "servers" && key !== "tls" && file.has(key));
 }
 
 /** Returns only the host and the port of a server, because a client needs nothing else. */

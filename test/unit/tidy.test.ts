@@ -208,7 +208,7 @@ rule(
 
 /** The commands that run a server, read its directory or a backup, or use its rules. All others are plain clients. */
 const serverCommands =
-  /^src\/cli\/((console|dev|etcd|member|server|snapshot)\/.*|doctor|key-holder|auth\/reset|history\/backup-keys|role\/grant-warnings)\.ts$/;
+  /^src\/cli\/((console|dev|etcd|member|server|snapshot)\/.*|key-holder|auth\/reset|role\/grant-warnings)\.ts$/;
 const serverSide = ["kv", "replica", "backup", "etcd-format", "offline", "protocols/etcd", "server"];
 
 rule(
@@ -242,7 +242,7 @@ rule(
 );
 
 /** The modules whose directories form layers of their own. The files at the top of such a module belong to no layer. */
-const layeredModules = ["client"];
+const layeredModules = ["client", "cli"];
 
 for (const module of layeredModules) {
   const directoryOf = (file: string) => file.match(`^src/${module}/[^/]+/`)?.[0] ?? "";

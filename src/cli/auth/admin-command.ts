@@ -2,6 +2,7 @@ import type { Call, Client, Command, Context, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
+import type { Target } from "../target.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
 
 type Description = Pick<Command, "name" | "summary" | "usage" | "details" | "examples"> &
@@ -12,7 +13,7 @@ type Prepare<Result, Name extends string = never> = (
   call: Call<NoInfer<Name>>,
   context: Context,
   command: Command,
-) => (client: Client) => Promise<Result>;
+) => (client: Client, target: Target) => Promise<Result>;
 
 export const exitStatusOfChange = [
   "Exit status:",
@@ -58,7 +59,9 @@ function commandOf<Result, Name extends string>(
     ...description,
     run: async (context, call) => {
       const work = prepare(call, context, command);
-      return open(context, call.settings, async (client) => print(await work(client), context, call));
+      return open(context, call.settings, async (client, target) =>
+        print(await work(client, target), context, call),
+      );
     },
   };
   return command;

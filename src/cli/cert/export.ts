@@ -1,8 +1,8 @@
 import { KvraftError } from "../../lib/error.ts";
 import { defineCommand } from "../args.ts";
-import { resolveEndpoints } from "../endpoints.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
+import { resolveTarget } from "../resolve-target.ts";
 
 export const certExportCommand = defineCommand({
   name: "cert export",
@@ -18,7 +18,7 @@ export const certExportCommand = defineCommand({
   ].join("\n"),
   examples: ["kvraft cert export > ca.crt", "kvraft cert export -c /etc/kvraft/kvraft.yml"],
   async run(context, { settings }): Promise<number> {
-    const { keyHolder, url } = await resolveEndpoints(context, settings);
+    const { keyHolder, url } = await resolveTarget(context, settings);
     const ca = keyHolder?.ownTls === undefined ? (keyHolder?.exportCa() ?? url?.tls?.ca) : undefined;
     if (ca === undefined)
       throw new KvraftError(

@@ -14,10 +14,10 @@ import { formatAddress } from "../../address/address.ts";
 import { pemBlocks } from "../../env/crypto/parsed-certificate.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { defineCommand, usageError } from "../args.ts";
-import { resolveEndpoints } from "../endpoints.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
 import { keepOutputPrivate } from "../output/secret-output.ts";
+import { resolveTarget } from "../resolve-target.ts";
 
 /** Docker keeps quotes and backslashes, so a value must have no character that a shell or systemd would interpret. */
 const interpreted = /[^\p{L}\p{M}\p{N}_@%+=:,./[\]^-]/u;
@@ -50,7 +50,7 @@ export const envCommand = defineCommand({
       throw usageError("env takes its login and its CA only from KVRAFT_URL", envCommand);
     if (context.environment["KVRAFT_URL"] === undefined)
       throw usageError('KVRAFT_URL is not set; "kvraft user add NAME --url" prints a URL', envCommand);
-    const { url, servers } = await resolveEndpoints(context, settings);
+    const { url, servers } = await resolveTarget(context, settings);
     const { login, tls } = url!;
     if (tls === undefined)
       throw usageError(

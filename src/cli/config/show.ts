@@ -5,11 +5,12 @@ import { toUtf8 } from "../../lib/bytes.ts";
 import { looksLikeKey } from "../../lib/text.ts";
 import { defineCommand } from "../args.ts";
 import type { Context, Settings } from "../context.ts";
-import { givenUser, recordFor, resolveEndpoints } from "../endpoints.ts";
 import { exitStatus } from "../exit-status.ts";
+import { givenUser } from "../login-options.ts";
 import { alignColumns } from "../output/columns.ts";
 import { jsonLine } from "../output/output.ts";
 import { showBytes } from "../output/quoting.ts";
+import { resolveTarget } from "../resolve-target.ts";
 import { settingFlags, sourceOf } from "../server/server.ts";
 import { checkSource, readServerSettings } from "../server/server-file.ts";
 
@@ -65,8 +66,8 @@ function isSecret({ setting, value }: UsedSetting): boolean {
 }
 
 async function clientSettings(context: Context, settings: Settings): Promise<UsedSetting[]> {
-  const file = recordFor(context);
-  const { servers, source, timeoutMs, clusterId, tls, url, keyHolder } = await resolveEndpoints(
+  const file = new GivenSettings({}, new Map(), "", context.homeDir);
+  const { servers, source, timeoutMs, clusterId, tls, url, keyHolder } = await resolveTarget(
     context,
     settings,
     file,

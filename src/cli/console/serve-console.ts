@@ -19,7 +19,8 @@ import { exitStatus } from "../exit-status.ts";
 import { endsAndOptionsOf } from "../open-client.ts";
 import { jsonLine } from "../output/output.ts";
 import { keepOutputPrivate } from "../output/secret-output.ts";
-import { withClient } from "../with-client.ts";
+import type { Target } from "../target.ts";
+import { clientOptionsOf, withClient } from "../with-client.ts";
 import { openBrowser } from "./open-browser.ts";
 
 const digestOf = (text: string): Buffer => createHash("sha256").update(text).digest();
@@ -32,15 +33,10 @@ export function serveConsole(
   opensBrowser: boolean,
 ): Promise<number> {
   keepOutputPrivate(context, "the link");
-  let asked: Parameters<Context["openClient"]>;
-  const openClient: Context["openClient"] = (...given) => {
-    asked = given;
-    return context.openClient(...given);
-  };
-  const serve = async (client: KVClient, path: string): Promise<number> => {
+  const serve = async (client: KVClient, target: Target, path: string): Promise<number> => {
     const token = nanoid(32);
     await using stack = new AsyncDisposableStack();
-    const host = await hostOf(context, stack, client, asked, token, path);
+    const host = await hostOf(context, stack, client, target, token, path);
     const listener = listen(stack, host, port);
     const link = `http://127.0.0.1:${listener.port}/#token=${token}`;
     const interrupted = Promise.withResolvers<unknown>();
@@ -52,8 +48,8 @@ export function serveConsole(
     await interrupted.promise;
     return exitStatus.done;
   };
-  return withClient({ ...context, openClient }, settings, (client) =>
-    inTemporaryDirectory((path) => serve(client as KVClient, path), "kvraft-console-"),
+  return withClient(context, settings, (client, target) =>
+    inTemporaryDirectory((path) => serve(client as KVClient, target, path), "kvraft-console-"),
   );
 }
 
@@ -62,10 +58,12 @@ async function hostOf(
   context: Context,
   stack: AsyncDisposableStack,
   client: KVClient,
-  [servers, timeoutMs, givenId, options]: Parameters<Context["openClient"]>,
+  target: Target,
   token: string,
   dataDir: string,
 ): Promise<HttpHost> {
+  const { servers, timeoutMs, clusterId: givenId } = target;
+  const options = await clientOptionsOf(target);
   let ageMs: number | undefined;
   const readsStale = (age: number | "unknown"): void => {
     ageMs = age === "unknown" ? undefined : age;

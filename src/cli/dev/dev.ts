@@ -125,12 +125,9 @@ async function runCluster(
     await cluster.listen();
     reservation.release();
     const timeoutMs = call.settings.timeoutMs ?? defaultTimeoutMs;
-    const client = await context.openClient(
-      plan.servers,
-      timeoutMs,
-      plan.clusterId,
-      await loginOptions(context, call.settings),
-    );
+    const login = await loginOptions(context, call.settings);
+    const target = { servers: plan.servers, source: "dev", timeoutMs, login: async () => login };
+    const client = await context.openClient(plan.servers, timeoutMs, plan.clusterId, login);
     try {
       await awaitCluster(context, client, cluster, plan.dataDir, isBackground);
       const endpoints = plan.servers.map(formatAddress).join(",");
@@ -144,6 +141,7 @@ async function runCluster(
         return await runRepl(
           context,
           client,
+          target,
           { ...call.settings, endpoints },
           groups,
           call.flags.has("keep-going"),

@@ -187,7 +187,7 @@ export const importCommand = defineCommand({
       context.stdout.write(surveyText(reading.format ?? "kvraft", found, call.settings));
       return exitStatus.done;
     }
-    return withClient(context, call.settings, async (client, timeoutMs) => {
+    return withClient(context, call.settings, async (client, { timeoutMs }) => {
       const job = new ImportJob(client, timeoutMs, reading.options.from);
       try {
         const show = () => progress.show(() => `importing: ${source.share()}${job.keys} keys`);

@@ -23,12 +23,12 @@ import { withTimeout } from "../../env/tasks/waits.ts";
 import { shellPath, shellWord } from "../../lib/text.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import { newClusterKey } from "../cert/key.ts";
+import { usualPaths } from "../cluster-sources.ts";
 import type { CallOf, Context } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
 import { NewFile, writeNewFile } from "../output/new-file.ts";
 import { jsonLine } from "../output/output.ts";
-import { usualPaths } from "../secure-server.ts";
 import { initFileName } from "../server/server-file.ts";
 import { type Answers, configurationOf, isName } from "./init-file.ts";
 import {

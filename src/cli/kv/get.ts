@@ -99,7 +99,7 @@ export const getCommand = defineCommand({
     const stale = staleOptionsOf(call, getCommand);
     const waitMs = waitMsOf(call, getCommand);
     const open = waitMs === undefined ? withBriefClient : withClient;
-    return open(context, settings, async (client, timeoutMs) => {
+    return open(context, settings, async (client, { timeoutMs }) => {
       if (keys.length > 1) return printRecords(context, client, call, keys, at);
       if (waitMs !== undefined)
         return printFound(context, call, keys[0]!, await waitForKey(client, keys[0]!, waitMs, timeoutMs));

@@ -7,11 +7,11 @@ import { newId } from "../../replica/datadir/ids.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
-import { resolveEndpoints, resolveWithoutKey } from "../endpoints.ts";
 import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
 import { isDeclined } from "../kv/delete.ts";
 import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
+import { findTarget } from "../resolve-target.ts";
 import { withClient } from "../with-client.ts";
 import { lookUpServers, refuseUnknownSurplus } from "./sync-names.ts";
 import { isSurplus, type MemberSyncPlan, planMemberSync, refusal, type SyncGoal } from "./sync-plan.ts";
@@ -40,7 +40,7 @@ export async function runSync(
       "member sync cannot ask, because stdin is not a terminal; give --yes or --dry-run",
       command,
     );
-  const { servers, timeoutMs, tls } = await resolveWithoutKey(context, call.settings);
+  const { servers, timeoutMs, tls, withKey } = await findTarget(context, call.settings);
   const names = await lookUpServers(servers, timeoutMs);
   const passWithoutList = (warning: string): number => {
     refuseUnknownSurplus(goal, names);
@@ -53,8 +53,8 @@ export async function runSync(
   const isMissing = call.flags.has("optional-credentials") && files.some((path) => path && !existsSync(path));
   if (isMissing && !names.present.some((address) => isSurplus(goal, address)))
     return passWithoutList("the password file or a file for TLS does not exist");
-  const endpoints = await resolveEndpoints(context, call.settings);
-  const { keyHolder } = endpoints;
+  const target = await withKey();
+  const { keyHolder } = target;
   const sync = async (client: Client): Promise<number> => {
     const found = await survey(client, goal, names);
     const [tlsProblem] = call.flags.has("optional-credentials") ? [] : client.tlsProblems();
@@ -79,7 +79,7 @@ export async function runSync(
       await carryOut(client, goal, { ...plan, notes }, (tls ?? keyHolder) === undefined ? "http" : "https"),
     );
   };
-  return withClient(context, call.settings, sync, { endpoints });
+  return withClient(context, call.settings, sync, { target });
 }
 
 function goalOf({ positionals, flags }: Call<"within">, command: Command): SyncGoal {

@@ -27,6 +27,7 @@ import { helpCommand, promptHelp, promptOverview } from "../manual/help.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
 import { type Split, splitWords } from "../output/quoting.ts";
 import { wrapWords } from "../output/wrap.ts";
+import type { Target } from "../target.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { replacedProblem } from "./cluster-label.ts";
 import { OpenQuote } from "./open-quote.ts";
@@ -95,6 +96,7 @@ export class ReplSession {
   readonly #known: readonly Command[];
   readonly #groups: readonly CommandGroup[];
   readonly #context: Context;
+  readonly #target: Target;
   readonly #settings: Settings;
   readonly #isForPeople: boolean;
   #client: Client;
@@ -115,12 +117,14 @@ export class ReplSession {
   constructor(
     context: Context,
     client: Client,
+    target: Target,
     settings: Settings,
     isForPeople: boolean,
     groups: readonly CommandGroup[],
   ) {
     this.#context = context;
     this.#client = client;
+    this.#target = target;
     this.#settings = settings;
     this.#isForPeople = isForPeople;
     this.#groups = groups;
@@ -287,8 +291,7 @@ export class ReplSession {
       prompt: {
         isForPeople: this.#isForPeople,
         client: this.#client,
-        timeoutMs: this.#settings.clientTimeoutMs ?? this.#settings.timeoutMs,
-        backupKeyFile: this.#settings.backupKeyFile,
+        target: this.#target,
       },
       stdin: { ...input, isTerminal: terminal !== undefined },
       stdout: this.#stdout(),

@@ -4,10 +4,10 @@ import { shellWord } from "../../lib/text.ts";
 import { LineError } from "../../protocols/json/transaction-source.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { Call, Client, CommandGroup, Context, Flag, Settings } from "../context.ts";
-import { resolveEndpoints } from "../endpoints.ts";
 import { exitStatus, reportedCodeOf } from "../exit-status.ts";
 import { decoded, decodedContent, readLines } from "../input.ts";
 import { stderrFor } from "../output/messages.ts";
+import type { Target } from "../target.ts";
 import { withClient } from "../with-client.ts";
 import { runPrompt } from "./prompt.ts";
 import { ReplSession } from "./repl-session.ts";
@@ -64,19 +64,10 @@ export const replCommand = defineCommand({
   ],
   run: (context, call, groups): Promise<number> => {
     const settings = settingsOf(call);
-    const open = async (): Promise<number> => {
-      const endpoints = await resolveEndpoints(context, settings);
-      const own = {
-        ...settings,
-        clientTimeoutMs: endpoints.timeoutMs,
-        backupKeyFile: endpoints.backupKeyFile,
-      };
-      const keepsGoing = call.flags.has("keep-going");
-      return withClient(context, settings, (client) => runRepl(context, client, own, groups, keepsGoing), {
-        endpoints,
-      });
-    };
-    return open().catch(async (error: unknown) => {
+    const keepsGoing = call.flags.has("keep-going");
+    return withClient(context, settings, (client, target) =>
+      runRepl(context, client, target, settings, groups, keepsGoing),
+    ).catch(async (error: unknown) => {
       const [path] = call.positionals;
       if (path === undefined || !(error instanceof KvraftError) || !(await isScript(context, path, groups)))
         throw error;
@@ -106,11 +97,12 @@ function settingsOf({ positionals: [configPath], settings }: Call): Settings {
 export async function runRepl(
   context: Context,
   client: Client,
+  target: Target,
   settings: Settings,
   groups: readonly CommandGroup[],
   keepsGoing: boolean,
 ): Promise<number> {
-  const session = new ReplSession(context, client, settings, context.stdin.isTerminal, groups);
+  const session = new ReplSession(context, client, target, settings, context.stdin.isTerminal, groups);
   // After Ctrl-C, `session.client` may be a new client. The caller closes only the original, so close the new one here.
   if (context.stdin.isTerminal) return runPrompt(context, session).finally(() => session.client.close());
   return runScript(context, session, settings, keepsGoing);

@@ -13,12 +13,14 @@ import { KvraftError } from "../../lib/error.ts";
 import { roundedSize, shellWord } from "../../lib/text.ts";
 import type { EntryRange, StoppedNode } from "../../offline/stopped-node.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
+import { namedSource } from "../cluster-sources.ts";
 import type { Call, Client, Context } from "../context.ts";
-import { type Endpoints, namedBackupKeyFile, resolveEndpoints } from "../endpoints.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem, tellWarning, warnOfCompressedName } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
+import { resolveTarget } from "../resolve-target.ts";
+import type { Target } from "../target.ts";
 import { withClient } from "../with-client.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { accessOf, type StorageAccess, splitAddress, storageFlags, withStorage } from "./places.ts";
@@ -97,14 +99,14 @@ export const snapshotSaveCommand = defineCommand({
     if (kmsKey === undefined && hasScheme(path)) refuseEmpty(context, "KVRAFT_BACKUP_KMSKEY");
     // A stopped server's directory needs no configuration, so a broken one that nobody has named must not block its rescue.
     const asksServers = context.prompt === undefined && directory === undefined;
-    const endpoints = asksServers ? await resolveEndpoints(context, call.settings) : undefined;
-    const found = endpoints ?? context.prompt;
-    const configured = found ? found.backupKeyFile : await namedBackupKeyFile(context, call.settings);
-    const keyFile = await chooseKeyFile(context, call, { given: given.keyFile, configured, isForEtcd });
+    const target = asksServers ? await resolveTarget(context, call.settings) : context.prompt?.target;
+    const { configPath } = call.settings;
+    const source = target ?? (configPath === undefined ? undefined : await namedSource(context, configPath));
+    const keyFile = await chooseKeyFile(context, call, { given: given.keyFile, source, isForEtcd });
     const access = { ...given, keyFile, kmsKey };
     const saveOwn = (file: string) =>
       directory === undefined
-        ? saveRunning(context, call, file, { server, endpoints, isForEtcd })
+        ? saveRunning(context, call, file, { server, target, isForEtcd })
         : saveDirectory(context, file, directory, call.flags.has("uncommitted"), isForEtcd);
     const saveIn = async (temporary: string) => ({
       from: `${temporary}/backup`,
@@ -131,15 +133,15 @@ export const snapshotSaveCommand = defineCommand({
   },
 });
 
-/** Returns the key file to encrypt with. `given` comes from a flag or a variable, `configured` from `backup.keyFile`. */
+/** Returns the key file to encrypt with. `given` comes from a flag or a variable, and overrides `backup.keyFile`. */
 async function chooseKeyFile(
   context: Context,
   { flags }: Call<"unencrypted" | "backup-key">,
   {
     given,
-    configured,
+    source,
     isForEtcd,
-  }: { given: string | undefined; configured: string | undefined; isForEtcd: boolean },
+  }: { given: string | undefined; source: Pick<Target, "backupKeyFile"> | undefined; isForEtcd: boolean },
 ): Promise<string | undefined> {
   if (flags.has("unencrypted")) {
     if (!flags.has("backup-key")) return undefined;
@@ -147,6 +149,7 @@ async function chooseKeyFile(
   }
   if (given !== undefined) return given;
   refuseEmpty(context, "KVRAFT_BACKUP_KEYFILE");
+  const configured = source?.backupKeyFile?.();
   if (configured === undefined) return undefined;
   const action = "save the backup";
   if (isForEtcd)
@@ -243,9 +246,9 @@ async function saveRunning(
   path: string,
   {
     server,
-    endpoints,
+    target,
     isForEtcd,
-  }: { server: Address | undefined; endpoints: Endpoints | undefined; isForEtcd: boolean },
+  }: { server: Address | undefined; target: Target | undefined; isForEtcd: boolean },
 ): Promise<Backup> {
   let backup: Backup | undefined;
   const { saveSnapshot } = await import("../../backup/save.ts");
@@ -260,7 +263,7 @@ async function saveRunning(
         tellWarning(context, `the backup may lack writes of the other site. ${message}`);
     return exitStatus.done;
   };
-  await withClient(context, call.settings, save, { endpoints });
+  await withClient(context, call.settings, save, { target });
   return backup!;
 }
 

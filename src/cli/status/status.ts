@@ -11,6 +11,7 @@ import { exitStatus } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";
 import { jsonLine } from "../output/output.ts";
+import type { Target } from "../target.ts";
 import { withBriefClient } from "../with-client.ts";
 import { backupLines } from "./backup-lines.ts";
 import { ownLines, slowPartsOf } from "./condition-lines.ts";
@@ -73,11 +74,11 @@ export const statusCommand = defineCommand({
   ].join("\n"),
   examples: ["kvraft status", "kvraft status --watch", "kvraft status -o json"],
   run: (context, call): Promise<number> =>
-    withBriefClient(context, call.settings, async (client) => {
-      if (call.flags.has("watch")) return watchStatus(context, client, call);
+    withBriefClient(context, call.settings, async (client, target) => {
+      if (call.flags.has("watch")) return watchStatus(context, client, target, call);
       const nodes = await client.statusFromHere();
       context.stdout.write(textOf(nodes, call, context.stdout.isTerminal));
-      if (leaderOf(nodes) !== undefined) await warnOfNeedlessLogin(context, call.settings, client);
+      if (leaderOf(nodes) !== undefined) await warnOfNeedlessLogin(context, call.settings, client, target);
       return statusOf(nodes);
     }),
 });
@@ -89,7 +90,12 @@ function textOf(nodes: readonly NodeStatus[], call: Call<"debug">, hasLegend: bo
 }
 
 /** Prints the status again and again, until Ctrl-C or until the reader closes stdout. */
-async function watchStatus(context: Context, client: Client, call: Call<"debug">): Promise<number> {
+async function watchStatus(
+  context: Context,
+  client: Client,
+  target: Target,
+  call: Call<"debug">,
+): Promise<number> {
   const { stdout } = context;
   const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
   await untilStopped(context, async (signal) => {
@@ -99,7 +105,7 @@ async function watchStatus(context: Context, client: Client, call: Call<"debug">
       const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;
       if (!(await stdout.send(toUtf8(heading + text)))) return;
       if (isCheckDue && leaderOf(nodes) !== undefined) {
-        await warnOfNeedlessLogin(context, call.settings, client);
+        await warnOfNeedlessLogin(context, call.settings, client, target);
         isCheckDue = heading.startsWith(clearScreen);
       }
       const { setTimeout: sleep } = await import("node:timers/promises");

@@ -64,13 +64,13 @@ export const userAddCommand = defineCommand({
     if (loadBalancer !== undefined && !flags.has("url"))
       throw usageError("--load-balancer changes the URL, so it needs --url", userAddCommand);
     const passwordOf = flags.has("url")
-      ? drawPassword
+      ? () => drawPassword()
       : passwordSourceOf(context, call, userAddCommand, user);
-    return withClient(context, settings, async (client) => {
+    return withClient(context, settings, async (client, target) => {
       const cluster = flags.has("url")
-        ? await clusterUrlOf(context, settings, client, loadBalancer)
+        ? await clusterUrlOf(context, target, client, loadBalancer)
         : undefined;
-      const password = await passwordOf();
+      const password = await passwordOf(target);
       if (prefix !== undefined) await addOwnRole(client, user, prefix, access);
       await client.users.add(user, password);
       if (prefix !== undefined) await client.users.grant(user, user);

@@ -10,7 +10,7 @@ import { connectAll } from "../../rpc/try-connect.ts";
 import { supportedLevel } from "../../wire/feature-level.ts";
 import { parsedFlag } from "../args.ts";
 import type { Call, Syntax } from "../context.ts";
-import type { Endpoints } from "../endpoints.ts";
+import type { Target } from "../target.ts";
 
 export const loadBalancerFlag = {
   name: "load-balancer",
@@ -34,7 +34,7 @@ export function loadBalancerOf(
 export async function checkCertifiedHost(
   { servers, tls }: ClientUrl,
   { host }: Address,
-  { tls: own, keyHolder, timeoutMs }: Endpoints,
+  { tls: own, keyHolder, timeoutMs }: Target,
 ): Promise<void> {
   // The key's holder has no certificate to show to a port that demands one.
   if (tls === undefined || keyHolder?.ownTls?.clientAuth === "required") return;

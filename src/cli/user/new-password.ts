@@ -3,9 +3,9 @@ import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context, Flag } from "../context.ts";
-import { checkTlsForPassword } from "../endpoints.ts";
 import { readAll } from "../input.ts";
 import { nameArgument } from "../login-options.ts";
+import type { Target } from "../target.ts";
 
 export const noPasswordFlag = {
   name: "no-password",
@@ -31,18 +31,18 @@ export function userArgument({ positionals }: Call, command: Command): string {
 /** Returns a function that reads the new password of `user`, which is null with --no-password. */
 export function passwordSourceOf(
   context: Context,
-  { flags, settings }: Call<"no-password">,
+  { flags }: Call<"no-password">,
   command: Command,
   user: string,
-): () => Promise<string | null> {
+): (target: Target) => Promise<string | null> {
   if (flags.has("no-password")) return async () => null;
   if (!context.stdin.isTerminal && !context.stdin.hasContent)
     throw usageError(
       `${command.name} needs a password from a terminal or from stdin, or --no-password`,
       command,
     );
-  return async () => {
-    await checkTlsForPassword(context, settings);
+  return async (target) => {
+    await target.checkTlsForPassword?.();
     return newPassword(context, user);
   };
 }

@@ -2,8 +2,8 @@ import { usablePassword } from "../../client/connection-rules.ts";
 import { usageError } from "../args.ts";
 import { changingCommand } from "../auth/admin-command.ts";
 import type { Command, Context, Settings } from "../context.ts";
-import { givenUser, resolveEndpoints } from "../endpoints.ts";
-import { loginOptions } from "../login-options.ts";
+import { givenUser } from "../login-options.ts";
+import type { Target } from "../target.ts";
 import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
 
 export const userPasswordCommand = changingCommand(
@@ -29,18 +29,26 @@ export const userPasswordCommand = changingCommand(
     if (call.positionals.length > 0) {
       const user = userArgument(call, command);
       const passwordOf = passwordSourceOf(context, call, command, user);
-      return async ({ users }) => users.setPassword(user, await passwordOf());
+      return async ({ users }, target) => users.setPassword(user, await passwordOf(target));
     }
     if (call.flags.has("no-password")) throw usageError("--no-password needs the name of a user", command);
-    return async ({ auth, users }) => {
+    return async ({ auth, users }, target) => {
       const { user } = await auth.status();
-      const present = await presentPassword(context, call.settings, command);
-      await users.changeOwnPassword(present, (await passwordSourceOf(context, call, command, user ?? "")())!);
+      const present = await presentPassword(context, call.settings, target, command);
+      await users.changeOwnPassword(
+        present,
+        (await passwordSourceOf(context, call, command, user ?? "")(target))!,
+      );
     };
   },
 );
 
-async function presentPassword(context: Context, settings: Settings, command: Command): Promise<string> {
+async function presentPassword(
+  context: Context,
+  settings: Settings,
+  target: Target,
+  command: Command,
+): Promise<string> {
   const { KVRAFT_PASSWORD, KVRAFT_PASSWORD_FILE } = context.environment;
   const isNamed = givenUser(context, settings) !== undefined;
   // A REPL may have been left open, so the password of its login is no proof.
@@ -49,10 +57,7 @@ async function presentPassword(context: Context, settings: Settings, command: Co
     (isNamed && !KVRAFT_PASSWORD && !KVRAFT_PASSWORD_FILE)
   )
     return usablePassword(await context.askSecret("Present password: "), "that was typed");
-  const { password } = {
-    ...(await resolveEndpoints(context, settings)).url?.login,
-    ...(await loginOptions(context, settings)),
-  };
+  const { password } = await target.login();
   if (password === undefined)
     throw usageError(
       "user password needs the name of a user, because this command has no password of its own",

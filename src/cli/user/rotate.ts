@@ -43,7 +43,7 @@ export const userRotateCommand = defineCommand({
     const loadBalancer = loadBalancerOf(call, userRotateCommand);
     if (loadBalancer !== undefined && flags.has("finish"))
       throw usageError("--finish prints no URL, so it does not go with --load-balancer", userRotateCommand);
-    return withClient(context, settings, async (client) => {
+    return withClient(context, settings, async (client, target) => {
       if (flags.has("finish")) {
         if (!flags.has("yes") && (await keepsOlderPassword(context, client, user)))
           return exitStatus.negative;
@@ -53,7 +53,7 @@ export const userRotateCommand = defineCommand({
       }
       const login = { user, password: drawPassword() };
       const url = formatClientUrl({
-        ...(await clusterUrlOf(context, settings, client, loadBalancer)),
+        ...(await clusterUrlOf(context, target, client, loadBalancer)),
         login,
       });
       await client.users.rotatePassword(user, login.password, { replace: flags.has("replace") });

@@ -6,9 +6,9 @@ import type { ClientUrl } from "../../client/client-url.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Client, Context, Settings } from "../context.ts";
-import { type Endpoints, resolveEndpoints } from "../endpoints.ts";
 import { jsonLine } from "../output/output.ts";
 import { keepOutputPrivate } from "../output/secret-output.ts";
+import type { Target } from "../target.ts";
 import { checkCertifiedHost } from "./load-balancer.ts";
 
 /** Returns a password of 142 random bits, which needs no escaping in a URL or a shell. */
@@ -23,22 +23,21 @@ export const drawPassword: () => string = customAlphabet(
  */
 export async function clusterUrlOf(
   context: Context,
-  settings: Settings,
+  target: Target,
   client: Client,
   loadBalancer: Address | undefined,
 ): Promise<ClientUrl> {
   keepOutputPrivate(context, "a URL");
-  const endpoints = await resolveEndpoints(context, settings);
-  const url = await urlOfMembers(endpoints, client);
+  const url = await urlOfMembers(target, client);
   if (loadBalancer === undefined) return url;
-  await checkCertifiedHost(url, loadBalancer, endpoints);
+  await checkCertifiedHost(url, loadBalancer, target);
   return { ...url, servers: [loadBalancer] };
 }
 
-async function urlOfMembers(endpoints: Endpoints, client: Client): Promise<ClientUrl> {
-  const { keyHolder, tls, timeoutMs } = endpoints;
+async function urlOfMembers(target: Target, client: Client): Promise<ClientUrl> {
+  const { keyHolder, tls, timeoutMs } = target;
   const listed = (await client.members()).members.flatMap(({ address }) => parseAddress(address) ?? []);
-  const servers = listed.length > 0 ? listed : endpoints.servers;
+  const servers = listed.length > 0 ? listed : target.servers;
   if (keyHolder !== undefined && keyHolder.ownTls === undefined)
     return { servers, tls: { ca: keyHolder.exportCa() } };
   if ((keyHolder ?? tls) === undefined) return { servers };

@@ -134,7 +134,7 @@ function failedRead(path: string, error: unknown): KvraftError {
   });
 }
 
-function isOpenDescriptor(path: string): boolean {
+export function isOpenDescriptor(path: string): boolean {
   return path === "/dev/stdin" || /^\/(dev|proc\/self)\/fd\/\d+$/.test(path);
 }
 

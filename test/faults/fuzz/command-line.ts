@@ -4,19 +4,19 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatAddress, isHost, parseAddress } from "../../../src/address/address.ts";
 import { parseCommandLine } from "../../../src/cli/args.ts";
-import { parseEndpointList } from "../../../src/cli/endpoints.ts";
 import { commands, groups } from "../../../src/cli/main/commands.ts";
 import { quoteWord, showBytes, splitWords } from "../../../src/cli/output/quoting.ts";
 import { complete } from "../../../src/cli/prompt/completion.ts";
 import { historyLinesMax, historyMark, isKept, PromptHistory } from "../../../src/cli/prompt/history-file.ts";
 import { ReplSession } from "../../../src/cli/prompt/repl-session.ts";
+import { parseEndpointList } from "../../../src/cli/resolve-target.ts";
 import { KVError } from "../../../src/client/kv-error.ts";
 import { suggest } from "../../../src/config/suggest.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "../../../src/config/units.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, concatBytes, equalBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { World } from "../../unit/cli/world.ts";
+import { anyTarget, World } from "../../unit/cli/world.ts";
 import { bytesTarget, ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { mutate, randomBytes, randomNumber, randomText } from "./mutate.ts";
 import { scratchDirectory } from "./scratch.ts";
@@ -235,6 +235,7 @@ async function checkLines(input: Bytes): Promise<void> {
   const session = new ReplSession(
     world,
     world.client,
+    anyTarget,
     { configPath: undefined, endpoints: undefined, timeoutMs: undefined, format: "plain", encoding: "bytes" },
     true,
     groups,

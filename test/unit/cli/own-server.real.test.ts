@@ -64,7 +64,7 @@ test("the file of an open server leaves a command to the default servers, and no
     "servers: [localhost:5001]\n",
     `servers: [${hostname()}:5001]\nsecure: false\n`,
     "servers: [container:5001]\nlisten: 0.0.0.0:5001\nsecure: false\n",
-    `servers: [db1]\nsecure: false\nclusterKey: k\nhistroy: 1\n`,
+    "secure: false\nclusterKey: k\nbackup: {every: 1h}\n",
   ]) {
     expect(await targetOf({ "kvraft.yml": open })).toBe(guesses);
     expect(await targetOf({ [system]: open }, { KVRAFT_SECURE: "false" })).toBe(guesses);

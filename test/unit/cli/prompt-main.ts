@@ -5,7 +5,7 @@ import { runRepl } from "../../../src/cli/prompt/repl.ts";
 import type { BatchChange, Scan, ScanOptions } from "../../../src/client/kv-client.ts";
 import { KVError } from "../../../src/client/kv-error.ts";
 import { ScannedRecord } from "../../../src/client/reads/scanned-record.ts";
-import { FakeClient } from "./world.ts";
+import { anyTarget, FakeClient } from "./world.ts";
 
 /**
  * Runs the prompt at a real terminal with a client in memory. `put slow` waits until the client closes, and
@@ -58,6 +58,7 @@ async function* endless(): AsyncGenerator<ScannedRecord> {
 const status = await runRepl(
   { ...processContext(), stdout: streamOutput(1, () => {}), stderr: streamOutput(2, () => {}) },
   new SlowClient(),
+  anyTarget,
   {
     configPath: undefined,
     endpoints: undefined,

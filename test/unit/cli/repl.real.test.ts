@@ -3,7 +3,7 @@ import { commands, groups } from "../../../src/cli/main/commands.ts";
 import { complete } from "../../../src/cli/prompt/completion.ts";
 import { ReplSession } from "../../../src/cli/prompt/repl-session.ts";
 import { fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
-import { FakeKvError, World } from "./world.ts";
+import { anyTarget, FakeKvError, World } from "./world.ts";
 
 const promptCommands = commands.filter(({ isShellOnly }) => !isShellOnly);
 
@@ -188,6 +188,7 @@ test("a person gets an answer to each line, and values that cannot move the curs
   const session = new ReplSession(
     world,
     world.client,
+    anyTarget,
     { configPath: undefined, endpoints: undefined, timeoutMs: undefined, format: "plain", encoding: "bytes" },
     true,
     groups,

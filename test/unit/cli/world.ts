@@ -280,6 +280,9 @@ function scanOf<Row>(rows: AsyncGenerator<Row>): Scan<Row> {
   return Object.assign(rows, { revision: undefined }) as unknown as Scan<Row>;
 }
 
+/** For a REPL whose client the test provides. */
+export const anyTarget = { servers: [], source: "the test", timeoutMs: 5000, login: async () => ({}) };
+
 /** A context in memory. Its functions are fields, because commands copy a context to change a part of it. */
 export class World implements Context {
   readonly client = new FakeClient();
