@@ -409,7 +409,7 @@ export class KVClient extends KeyClient implements KeySpace {
    * if there is no holder. The record's `created` revision is the fencing token. Rejects as `get` does.
    */
   async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {
-    checkOptions("find the leader", options, optionsOf.get);
+    checkOptions("find the leader", options, optionsOf.call);
     return (await new LockQueue(this.#reader, name).read(options)).records[0];
   }
 

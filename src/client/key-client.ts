@@ -216,7 +216,7 @@ export class KeyClient {
 
   /** Removes a key. Resolves with true when the key existed, and with false when it did not. Rejects as `put` does. */
   delete(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
-    const refusal = refusalOf("delete", options, optionsOf.delete);
+    const refusal = refusalOf("delete", options, optionsOf.write);
     if (refusal !== undefined) return refusal;
     if (options.whileHeld !== undefined) return this.#compound.delete(key, options);
     return this.#core.write(
@@ -390,7 +390,11 @@ export class KeyClient {
    *   .else(operations.get("door"));
    */
   transaction(options: PutOptions = {}): NewTransaction {
-    checkOptions("make the transaction", options, optionsOf.transaction);
+    if (typeof options === "function")
+      throw new TypeError(
+        "Cannot make the transaction: to run a function as a transaction, use client.transact",
+      );
+    checkOptions("make the transaction", options, optionsOf.put);
     const send: SendChange = (...given) => traced("transaction", undefined, () => this.#core.send(...given));
     return new NewTransaction(send, options);
   }
@@ -401,7 +405,7 @@ export class KeyClient {
    * `put` does, or with `ErrRevision` if `revision` is already discarded or does not exist yet.
    */
   async compact(revision?: number, options: CallOptions = {}): Promise<number> {
-    checkOptions("compact the history", options, optionsOf.compact);
+    checkOptions("compact the history", options, optionsOf.call);
     const change = { type: "compact", revision: checkRevision(revision) } as const;
     return this.#core.send("compact the history", change, (payload) => payload.varint(), options);
   }

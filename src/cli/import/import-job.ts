@@ -131,7 +131,14 @@ export class ImportJob {
   }
 
   #store(puts: readonly ImportedPut[], bytes: number): Promise<unknown> {
-    return this.#client.batch(puts, { timeoutMs: this.#timeoutMs + Math.ceil(bytes / bytesPerMs) });
+    const changes = puts.map(({ type, key, value, expires, ttlMs }) => ({
+      type,
+      key,
+      value,
+      expires,
+      ttlMs,
+    }));
+    return this.#client.batch(changes, { timeoutMs: this.#timeoutMs + Math.ceil(bytes / bytesPerMs) });
   }
 
   /**

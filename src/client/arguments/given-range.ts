@@ -66,7 +66,7 @@ export function isRange(given: unknown): given is GivenRange {
 /** Like `rangeOf`, but throws TypeError for a range without any bound, so that `{}` cannot delete all keys by accident. */
 export function rangeToDelete(given: GivenRange): KeyRange {
   const range = rangeOf(given);
-  checkOptions("delete the range", given, optionsOf.rangeToDelete);
+  checkOptions("delete the range", given, optionsOf.range);
   if (given.prefix !== undefined || given.start !== undefined || given.end !== undefined) return range;
   throw new TypeError(
     'Cannot delete a range without prefix, start and end; to delete all keys, give {prefix: ""}',

@@ -3,6 +3,7 @@
 import type { ArrayKey, CollectionKey, InCollection } from "../arguments/array-key.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { isRange } from "../arguments/given-range.ts";
+import { checkOptions, type KnownOptions } from "../arguments/unknown-options.ts";
 import { KVError } from "../kv-error.ts";
 import { checkListener } from "../notify.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
@@ -43,12 +44,14 @@ export interface CollectionWatch<Value>
 /** Returns undefined for a value that is skipped. */
 type EntryReader<Value> = (record: ScannedRecord) => CollectionEntry<Value> | undefined;
 
-/** Splits `onInvalid` from the options, which the client's own call then checks. */
+/** Checks the options, and splits `onInvalid` from those of the client's own call. */
 export function entryReaderOf<Value, Input, Options extends InvalidValueOption>(
   codec: CollectionCodec<Value, Input>,
   action: string,
   options: Options,
+  known: KnownOptions,
 ): [entryOf: EntryReader<Value>, others: Options] {
+  if (isRange(options)) checkOptions(action, options, known);
   const onInvalid = isRange(options) ? options.onInvalid : undefined;
   if (onInvalid === undefined) return [(record) => codec.entry(action, record), options];
   checkListener("onInvalid", onInvalid);

@@ -146,6 +146,7 @@ export class Collection<Value = unknown, Input = Value> {
   put(key: CollectionKey, value: Input, options: PutOptions & ReplaceOption = {}): Promise<number> {
     return awaited(() => {
       const own = keyTextOf(key);
+      checkOptions("put", options, optionsOf.collectionPut);
       return this.#parent.put(
         this.#key(own),
         this.#codec.encode("put", own, jsonOf(value)),
@@ -277,14 +278,14 @@ export class Collection<Value = unknown, Input = Value> {
   /** Reads the entries in the order of their keys, all at one revision. */
   scan(options: CollectionScanOptions = {}): Scan<CollectionEntry<Value>> {
     checkReadsValues(options);
-    const [entryOf, others] = entryReaderOf(this.#codec, "read", options);
+    const [entryOf, others] = entryReaderOf(this.#codec, "read", options, optionsOf.collectionScan);
     const scan = this.#ranges.scan(encodeRangeKeys(others));
     return Scan.filter(scan, ({ key }) => concatBytes([this.#parts.prefix, key]), entryOf);
   }
 
   /** Yields the changes of a key, a range or the whole collection, with their values. See `KVClient.watch`. */
   watch(options: CollectionWatchOptions = {}): CollectionWatch<Value> {
-    const [entryOf, others] = entryReaderOf(this.#codec, "watch", options);
+    const [entryOf, others] = entryReaderOf(this.#codec, "watch", options, optionsOf.collectionWatch);
     return mappedWatch(this.#ranges.watch(encodeRangeKeys(others)), ({ revision, events }) => ({
       revision,
       events: decodeEvents(events, entryOf),

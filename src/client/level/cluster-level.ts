@@ -15,6 +15,7 @@ import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import { checkServers, shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import { checkPrefix, type PrefixOptions } from "../arguments/open-prefix.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { keysPerSliceMax } from "../client-limits.ts";
 import { hasLoginOrTls, parseClientUrl } from "../client-url.ts";
 import {
@@ -119,6 +120,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
       throw new TypeError(
         `Cannot use ${shown(cluster)} as a cluster: wanted a URL such as kvraft://db1:5001, or a client`,
       );
+    checkOptions("make the database", options, optionsOf.clusterLevel);
     const { prefix = "", openPrefix, ...others } = options;
     checkPrefix(prefix, { openPrefix });
     const space = new LevelKeys(keyOf(prefix));

@@ -9,6 +9,7 @@ import {
 import type { GivenLifetime } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
+import { optionsOf } from "../arguments/unknown-options.ts";
 import type { CounterOptions } from "../call-options.ts";
 import {
   type CollectionCodec,
@@ -72,7 +73,7 @@ export class TransactionCollection<Value = unknown, Input = Value> {
     > = {},
   ): TransactionScan<CollectionEntry<Value>> {
     checkReadsValues(options);
-    const [entryOf, others] = entryReaderOf(this.#codec, "read", options);
+    const [entryOf, others] = entryReaderOf(this.#codec, "read", options, optionsOf.transactCollectionScan);
     return TransactionScan.map(
       this.#keys.scan(encodeRangeKeys(others)),
       entryOf,

@@ -74,7 +74,7 @@ export class TransactionKeys<Key = GivenBytes> {
     decode: (record: ScannedRecord) => Result,
   ): Promise<Result | undefined> {
     return this.attempt.read("get", async () => {
-      checkOptions("get", options, optionsOf.transactGet);
+      checkOptions("get", options, optionsOf.none);
       const [record] = await this.attempt.records([this.wholeKey(key)]);
       return record && decode(this.#see(record));
     });
@@ -82,7 +82,7 @@ export class TransactionKeys<Key = GivenBytes> {
 
   getMany(keys: Iterable<Key>, options: unknown): Promise<(ScannedRecord | undefined)[]> {
     return this.attempt.read("get", async () => {
-      checkOptions("get", options, optionsOf.transactGet);
+      checkOptions("get", options, optionsOf.none);
       if (typeof keys === "string" || ArrayBuffer.isView(keys))
         throw new TypeError("Cannot get several keys: found a single key, wanted a list");
       const records = await this.attempt.records(Array.from(keys, (key) => this.wholeKey(key)));
@@ -110,7 +110,7 @@ export class TransactionKeys<Key = GivenBytes> {
   count(given: GivenRange): Promise<number> {
     return this.attempt.read("count", async () => {
       const range = this.#wholeRange(rangeOf(given));
-      checkOptions("count", given, optionsOf.transactCount);
+      checkOptions("count", given, optionsOf.range);
       const cursor = this.attempt.cursor({
         name: "count",
         range,
@@ -128,7 +128,7 @@ export class TransactionKeys<Key = GivenBytes> {
 
   put(key: Key, value: GivenBytes, options: GivenLifetime): void {
     this.attempt.checkOpen("put");
-    checkOptions("put", options, optionsOf.transactPut);
+    checkOptions("put", options, optionsOf.lifetime);
     const whole = this.wholeKey(key);
     this.attempt.seen.outputs.checkUntypedPut(whole);
     this.#put(whole, value, options);
@@ -227,7 +227,7 @@ export class TransactionKeys<Key = GivenBytes> {
 
   delete(key: Key, options: unknown): void {
     this.attempt.checkOpen("delete");
-    checkOptions("delete", options, optionsOf.transactDelete);
+    checkOptions("delete", options, optionsOf.none);
     const whole = this.wholeKey(key);
     this.attempt.seen.outputs.checkDelete(whole);
     this.attempt.buffer.delete(whole);
@@ -235,7 +235,7 @@ export class TransactionKeys<Key = GivenBytes> {
 
   deleteRange(range: GivenRange, options: unknown): void {
     this.attempt.checkOpen("delete the range");
-    checkOptions("delete the range", options, optionsOf.transactDeleteRange);
+    checkOptions("delete the range", options, optionsOf.none);
     const whole = this.#wholeRange(rangeToDelete(range));
     this.attempt.seen.outputs.checkDeleteRange(whole);
     this.attempt.buffer.deleteRange(whole);

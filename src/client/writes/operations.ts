@@ -68,7 +68,7 @@ export const operations = {
    * and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
    */
   touch(key: GivenKey, lifetime: GivenLifetime = {}): Operation<undefined> {
-    checkOptions("touch", lifetime, optionsOf.touchOperation);
+    checkOptions("touch", lifetime, optionsOf.lifetime);
     return new Operation(putOf(givenKeyOf(key), undefined, lifetimeOf(lifetime)), nothing);
   },
 

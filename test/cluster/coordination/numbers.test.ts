@@ -82,10 +82,10 @@ describe("the library", () => {
         [() => compare.numberOf("a").is(1.5), /Cannot compare with 1.5/],
         [() => operations.add("a", 1, { min: 2, max: 1 }), /min is 2/],
         [() => operations.add("a", 1, { max: null }), /Cannot set max/],
-        [() => operations.add("a", 1, { maximum: 1 }), /use min and max/],
+        [() => operations.add("a", 1, { maximum: 1 }), /min, max/],
       ];
       for (const [make, text] of cases) expect(make).toThrow(text);
-      expect((await errorOf(client.increment("a", 1, { limit: 3 }))).message).toContain("use min and max");
+      expect((await errorOf(client.increment("a", 1, { limit: 3 }))).message).toContain("min, max");
       await client.put("a", "5");
       expect(await holds(client, compare.bytesOf("a").isGreater("10"))).toBe(true);
       expect(await holds(client, compare.versionOf({ prefix: "a" }).isLess(3))).toBe(true);

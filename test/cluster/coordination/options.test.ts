@@ -1,5 +1,6 @@
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { compare, makeKVClient, operations } from "../../../src/client/kv-client.ts";
+import { KvraftClusterLevel } from "../../../src/client/level/cluster-level.ts";
 import { errorOf, onStage } from "./stage.ts";
 
 // Goal: no option of the library is ignored in silence.
@@ -15,10 +16,10 @@ const minutesOf = async (client) =>
   );
 
 test(
-  "an option whose loss gives a wrong result is a TypeError that names the right one, and nothing is written",
+  "an unknown option is a TypeError that lists the call's options, and nothing is written",
   onStage(async ({ client }) => {
     await client.put("kept", "1");
-    const traps = [
+    const calls = [
       ...["ttl", "TTL", "EX", "PX", "ttlms", "tllMs", "ttl_ms", "expirationTtl", "expireIn", "maxAge"].map(
         (name) => ["ttlMs", () => client.put("a", "1", { [name]: 30 })],
       ),
@@ -34,17 +35,17 @@ test(
       ["ttlMs", () => client.transaction({ ttl: 30 })],
       ["ttlMs", () => client.transaction().then(operations.put("a", "1")).run({ ttl: 30 })],
       ["ttlMs", () => operations.put("a", "1", { ttl: 30 })],
-      ["ttlMs", () => operations.add("a", 1, { ttlMs: 30 })],
+      ["min, max", () => operations.add("a", 1, { ttlMs: 30 })],
       ["ttlMs", () => client.lock("a", { ttl: 30 })],
       ["ttlMs", () => client.lease({ ttl: 30 })],
       ["ttlMs", () => client.namespace("n/").put("a", "1", { ttl: 30 })],
       ["expires", () => client.put("a", "1", { expiresAt: 1 })],
       ["lease", () => client.put("a", "1", { leaseId: "00000000000000aa" })],
-      ["putIfAbsent", () => client.put("kept", "2", { NX: true })],
-      ["putIfRevision", () => client.put("kept", "2", { revision: 7 })],
-      ["compareAndSet", () => client.delete("kept", { prevValue: "2" })],
+      ["whileHeld", () => client.put("kept", "2", { NX: true })],
+      ["whileHeld", () => client.put("kept", "2", { revision: 7 })],
+      ["whileHeld", () => client.delete("kept", { prevValue: "2" })],
       ["whileHeld", () => client.put("a", "1", { whileHold: {} })],
-      ["whileHeld", () => client.deleteRange({ prefix: "", whileHeld: {} })],
+      ["prefix", () => client.deleteRange({ prefix: "", whileHeld: {} })],
       ["overwrite", () => client.rename("kept", "a", { force: true })],
       ["waitMs", () => client.lock("a", { wait: 5 })],
       ["prefix", () => client.count({ prefx: "a" })],
@@ -58,54 +59,78 @@ test(
       ["end", () => client.deleteRange({ start: "a", lt: "b" })],
       ["end", () => client.deleteRange({ prefix: "", limit: 1 })],
       ["end", () => operations.deleteRange({ start: "a", rangeEnd: "b" })],
-      ["deleteRange", () => client.delete("k", { prefix: true })],
+      ["whileHeld", () => client.delete("k", { prefix: true })],
       ["limit", () => client.scan({ limt: 1 })],
       ["reverse", () => client.scan({ order: "desc" })],
       ["revision", () => client.get("kept", { rev: 1 })],
       ["maxAgeMs", () => client.getStale("kept", { maxAge: 1 })],
       ["from", () => client.watch({ startRevision: 1 })],
-      ["watch with from", () => client.follow({ from: 1 })],
+      ["previous", () => client.follow({ from: 1 })],
+      ["previous", () => client.follow({ limit: 1 })],
+      ["signal", () => client.put("a", "1", { requestTag: null })],
+      ["signal", () => client.put("a", "1", new AbortController().signal)],
+      ["revision", () => client.get("kept", 0)],
+      ["stale", () => client.count({ prefix: "a", limit: 5 })],
+      ["replace", () => client.collection("c/").put("a", 1, { replce: true })],
+      ["onInvalid", () => client.collection("c/").scan({ onError() {} })],
+      ["onInvalid", () => client.collection("c/").watch({ onError() {} })],
+      [
+        "onInvalid",
+        () => client.transact((tx) => tx.collection(client.collection("c/")).scan({ stale: true })),
+      ],
+      ["no options", () => client.transact((tx) => tx.get("kept", { timeoutMs: 5 }))],
+      ["type, key", () => client.batch([{ type: "delete", key: "kept", note: "" }])],
+      ["use client.transact", () => client.namespace("app/").transaction(() => {})],
+      ["valueEncoding", () => new KvraftClusterLevel(client, { errorIfExists: true })],
     ];
-    for (const [advice, call] of traps) {
+    for (const [listed, call] of calls) {
       const error = await errorOf((async () => call())());
       expect(error, `${call}`).toBeInstanceOf(TypeError);
-      expect(error.message.split("; ").at(-1), `${call}`).toContain(advice);
+      expect(error.message.split("; ").at(-1), `${call}`).toContain(listed);
     }
     expect(await client.scan().toArray()).toMatchObject([{ keyText: "kept", valueText: "1", count: 1 }]);
   }),
 );
 
+test("the error suggests the nearest option, and lists no internal one", () => {
+  expect(() => makeKVClient("a:1", { pasword: "secret" })).toThrow(
+    new TypeError(
+      'Cannot make a client: there is no option "pasword" (did you mean password?); the options are user, password, ' +
+        "token, usesCertificate, timeoutMs, clusterId, pinned, failFast, tls, env",
+    ),
+  );
+});
+
 test(
-  "any other unknown option gives one warning, and the client's own calls give none",
+  "an undefined option is ignored, and the client's own calls pass on no option of another call",
   onStage(async ({ client }) => {
-    const warnings = spyOn(process, "emitWarning").mockImplementation(() => {});
-    try {
-      const lock = await client.lock("l", { ttlMs: minute, waitMs: 10 });
-      await client.put("a", "1", { ttl: undefined });
-      await client.update("a", () => "2", { whileHeld: lock, renewTtlMs: minute });
-      await client.rename("a", "b", { overwrite: true });
-      await client.lease({ ttlMs: minute });
-      for await (const _ of client.follow({ key: "b", previous: true, progress: true })) break;
-      await client.duplicate().close();
-      expect(warnings.mock.calls).toEqual([]);
-      for (let round = 0; round < 2; round++) {
-        await client.put("a", "1", { timeuotMs: 5, requestTag: "x" });
-        await makeKVClient("a:1", { pasword: "secret" }).close();
-      }
-      expect(warnings.mock.calls.map(([text]) => text)).toEqual([
-        'kvraft ignores the option "timeuotMs" when it is asked to put; did you mean timeoutMs?',
-        expect.stringContaining('"requestTag"'),
-        'kvraft ignores the option "pasword" when it is asked to make a client; did you mean password?',
-      ]);
-      // Programs share options among calls, and pass on what they have read.
-      const page = { prefix: "a", limit: 5, ttlMs: minute };
-      expect([await client.count(page), await client.get("a", page)]).toEqual([1, "1"]);
-      await client.put("c", "3", (await client.getMany(["b"]))[0]);
-      await client.batch([{ type: "delete", key: "a", revision: 5 }]);
-      expect(await minutesOf(client.namespace("c", { openPrefix: true }))).toEqual({ "": 1 });
-    } finally {
-      warnings.mockRestore();
+    const lock = await client.lock("l", { ttlMs: minute, waitMs: 10 });
+    await client.put("a", "1", { ttl: undefined });
+    await client.update("a", () => "2", { whileHeld: lock, renewTtlMs: minute });
+    await client.rename("a", "b", { overwrite: true });
+    await client.lease({ ttlMs: minute });
+    for await (const _ of client.follow({ key: "b", previous: true, progress: true })) break;
+    await client.duplicate().close();
+    expect(await client.get("b", { ttlMs: undefined })).toBe("2");
+  }),
+);
+
+test(
+  "a change of a batch may have the fields of a scanned record or of a watch's event",
+  onStage(async ({ client }) => {
+    const from = await client.put("a", "1", { ttlMs: minute });
+    await client.put("a", "2", { lease: await client.lease({ ttlMs: minute }) });
+    await client.put("b", "3", { ttlMs: minute });
+    const records = await client.scan().toArray();
+    await client.batch(records.map((record) => ({ ...record, type: "delete" })));
+    expect(await client.count()).toBe(0);
+    await client.batch(records.map((record) => ({ ...record, type: "put" })));
+    expect(await minutesOf(client)).toEqual({ a: undefined, b: 1 });
+    for await (const { events } of client.watch({ from, previous: true, authors: true })) {
+      await client.batch(events.map((event) => ({ ...event, value: event.record.value })));
+      break;
     }
+    expect(await client.get("a")).toBe("1");
   }),
 );
 

@@ -60,7 +60,7 @@ test(
     expect(keysOf(await all.scan().toArray())).toEqual(["a/~Z8-1", "a~1b/~a1"]);
     for (const call of [all.get([]), all.getMany("a"), all.deleteRange({ prefix: [undefined!] })])
       expect(await errorOf(call)).toBeInstanceOf(TypeError);
-    expect(() => all.scan({ cursor: "a" } as object)).toThrow("use after");
+    expect(() => all.scan({ cursor: "a" } as object)).toThrow("after");
     expect(await errorOf(client.deleteRange({ prefix: "app/", after: "z" } as object))).toBeInstanceOf(
       TypeError,
     );

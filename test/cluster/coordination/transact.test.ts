@@ -439,14 +439,14 @@ describe("errors", () => {
     onStage(async ({ client, program }) => {
       const [own, foreign] = [client, (await program()).client].map((each) => each.collection("c/"));
       const cases = [
-        [(tx) => tx.get("a", { revision: 1 }), "one revision"],
-        [(tx) => tx.getMany(["a"], { revision: 1 }), "one revision"],
-        [(tx) => tx.scan({ stale: true }), "one revision"],
-        [(tx) => tx.count({ stale: true }), "one revision"],
-        [(tx) => tx.put("a", "", { whileHeld: {} }), "give whileHeld to client.transact"],
-        [(tx) => tx.delete("a", { whileHeld: {} }), "give whileHeld to client.transact"],
-        [(tx) => tx.deleteRange({ prefix: "a" }, { whileHeld: {} }), "give whileHeld to client.transact"],
-        [(tx) => tx.put("a", "", { ttl: 5 }), "use ttlMs"],
+        [(tx) => tx.get("a", { revision: 1 }), "takes no options"],
+        [(tx) => tx.getMany(["a"], { revision: 1 }), "takes no options"],
+        [(tx) => tx.scan({ stale: true }), 'no option "stale"'],
+        [(tx) => tx.count({ stale: true }), 'no option "stale"'],
+        [(tx) => tx.put("a", "", { whileHeld: {} }), 'no option "whileHeld"'],
+        [(tx) => tx.delete("a", { whileHeld: {} }), 'no option "whileHeld"'],
+        [(tx) => tx.deleteRange({ prefix: "a" }, { whileHeld: {} }), 'no option "whileHeld"'],
+        [(tx) => tx.put("a", "", { ttl: 5 }), "did you mean ttlMs?"],
         [(tx) => tx.namespace("a/").deleteRange({}), "without prefix"],
         [(tx) => tx.putJson("a", { forgotten: tx.get("b") }), "await it first"],
         [(tx) => tx.getMany("ab"), "a single key"],
@@ -454,7 +454,7 @@ describe("errors", () => {
         [(tx) => tx.collection("c/"), "wanted the result of collection"],
         [(tx) => tx.collection(own).get(Uint8Array.of(1)), "wanted a string"],
         [(tx) => tx.collection(own).scan({ keysOnly: true }), "keysOnly"],
-        [() => {}, "tx.put", { ttlMs: 100 }],
+        [() => {}, 'no option "ttlMs"', { ttlMs: 100 }],
         [() => {}, "onCommit", { onCommit: 1 }],
         [undefined, "wanted a function"],
       ];

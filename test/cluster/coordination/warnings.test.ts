@@ -47,11 +47,3 @@ test(
     await Promise.all([client.close(), opening]);
   }),
 );
-
-test(
-  "a function that is passed to the builder names transact",
-  onStage(async ({ client }) => {
-    client.namespace("app/").transaction(() => {});
-    expect(warnings()).toEqual([expect.stringMatching(/^KVRAFT_UNKNOWN_OPTION: .* use client\.transact$/)]);
-  }),
-);

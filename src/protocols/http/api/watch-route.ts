@@ -38,6 +38,15 @@ export const watchRoute: Route = {
  */
 const encoded = new WeakMap<WatchUpdate, Bytes>();
 
+const watchParameters = ["key", "prefix", "start", "end", "from", "previous", "authors"] as const;
+
+/** Leaves out the parameters that are no options of a watch, such as `encoding` and those that every route takes. */
+function watchOptionsOf(given: ApiCall["given"]): Pick<ApiCall["given"], (typeof watchParameters)[number]> {
+  return Object.fromEntries(
+    watchParameters.filter((name) => name in given).map((name) => [name, given[name]]),
+  );
+}
+
 class EventStream {
   readonly #call: ApiCall;
   readonly #watch: Watch;
@@ -58,8 +67,7 @@ class EventStream {
     this.#received = received;
     try {
       const onDelay = (reason: string | undefined) => this.#delayed(reason);
-      const { encoding: _, ...watched } = given;
-      this.#watch = client.watch({ ...watched, ...position, signal: exchange.signal, onDelay });
+      this.#watch = client.watch({ ...watchOptionsOf(given), ...position, signal: exchange.signal, onDelay });
     } catch (error) {
       throw error instanceof TypeError ? new HttpError(400, "BadRequest", error.message) : error;
     }
@@ -89,7 +97,7 @@ class EventStream {
     const isOwnStart = this.#received === 0 && before + 1 === given.from;
     if (!headers.get("last-event-id") || isOwnStart || seen <= (host.server?.services.revision ?? 0)) return;
     // This member may lag. A watch without `from` starts at the leader's revision, and needs no further permission.
-    const { from: _from, encoding: _encoding, ...keys } = given;
+    const { from: _from, ...keys } = watchOptionsOf(given);
     using probe = client.watch({ ...keys, signal: exchange.signal });
     const present = await probe.started;
     if (seen <= present) return;

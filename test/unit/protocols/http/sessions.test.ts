@@ -234,10 +234,9 @@ test("each route refuses a request for another cluster, and a server without a c
     `cluster=${clusterId}`,
   );
   expect(await world.statusOf("GET /v1/kv?cluster=")).toBe(400);
-  for (const response of [
-    await world.ask("GET /v1/kv/none"),
-    await world.send("GET /v1/watch").has("progress"),
-  ])
+  const stream = await world.send(`GET /v1/watch?cluster=${clusterId}`).has("progress");
+  expect(stream.status).toBe(200);
+  for (const response of [await world.ask("GET /v1/kv/none"), stream])
     expect(response.header("Kvraft-Time")).toMatch(/^[1-9]\d*$/);
 
   const forming = new HttpWorld(3);
