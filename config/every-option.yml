@@ -224,8 +224,9 @@ servers: ["127.0.0.1:5001"]
 ##   A file with that user's password. Default: none.
 #   passwordFile: null
 
-## tick <= heartbeat < electionMin < electionMax, best the same on all servers. If one of the last three is given,
-## their defaults are 50ms, 300ms and 600ms.
+## tick <= heartbeat < electionMin < electionMax, best the same on all servers. A missing electionMax is twice
+## electionMin. A missing electionMin is at most half of a given electionMax, and a missing heartbeat at most a fifth
+## of electionMin.
 # timings:
 ##   The unit in which the other timings are counted.
 #   tick: 10ms

@@ -31,17 +31,6 @@ export function membershipSettingsOf({
   return { ...defaultMembership, ...membership };
 }
 
-/**
- * The default timings if the configuration sets the heartbeat or an election timeout. Releases up to 0.6.0 had these
- * defaults, and settings that were chosen for them may conflict with `defaultTimings`.
- */
-export const shortTimings: Timings = {
-  ...defaultTimings,
-  heartbeatMs: 50,
-  electionMinMs: 300,
-  electionMaxMs: 600,
-};
-
 const earlyElection = { timeoutMs: 400, staggerMs: 50, lateMs: 300, waryMs: 3_600_000 };
 
 /** Returns the times of raft/early-election.ts. They suit only the default timings, and given timings are obeyed. */

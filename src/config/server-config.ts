@@ -13,7 +13,7 @@ import {
   type ServerConfig,
   type Timings,
 } from "./config.ts";
-import { defaultHistory, defaultLimits, defaultTimings, shortTimings } from "./defaults.ts";
+import { defaultHistory, defaultLimits, defaultTimings } from "./defaults.ts";
 import { refuseEmptySettings } from "./empty-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { type MainPortConfig, mainPortProtocolsOf, possibleProtocolsOf } from "./main-port.ts";
@@ -216,11 +216,16 @@ function isTuned(timings: Mapping): boolean {
 }
 
 function readTimings(from: Mapping): Timings {
-  const timings = readSection(
-    from,
-    serverSettings.timings.keys,
-    isTuned(from) ? shortTimings : defaultTimings,
-  );
+  const { keys } = serverSettings.timings;
+  const given: Partial<Timings> = readSection(from, keys, {});
+  const halfMaxMs = Math.floor((given.electionMaxMs ?? Infinity) / 2);
+  const minMs = given.electionMinMs ?? Math.min(defaultTimings.electionMinMs, halfMaxMs);
+  const timings = readSection(from, keys, {
+    ...defaultTimings,
+    heartbeatMs: Math.min(defaultTimings.heartbeatMs, Math.floor(minMs / 5)),
+    electionMinMs: minMs,
+    electionMaxMs: 2 * minMs,
+  });
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs } = timings;
   relate(from, "heartbeat", heartbeatMs, "at least", "tick", tickMs, 0);
   relate(from, "electionMin", electionMinMs, "more than", "heartbeat", heartbeatMs, 1);

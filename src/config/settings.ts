@@ -320,8 +320,9 @@ export const serverSettings = {
   standby: { keys: standby, example: "{of: kvraft://db1:5001}", without: "a primary that accepts writes",
     about: "Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same." },
   timings: { keys: timings, example: "{heartbeat: 100ms}",
-    about: "tick <= heartbeat < electionMin < electionMax, best the same on all servers. If one of the last three is " +
-      "given, their defaults are 50ms, 300ms and 600ms." },
+    about: "tick <= heartbeat < electionMin < electionMax, best the same on all servers. A missing electionMax is " +
+      "twice electionMin. A missing electionMin is at most half of a given electionMax, and a missing heartbeat at most " +
+      "a fifth of electionMin." },
   limits: { keys: limits, example: "{quotaBytes: 8GiB}",
     about: "A put with the longest key and value must fit into clientOutputBytes, clientBytes, segmentBytes and " +
       "uncommittedBytes. With less than 2GiB of memory, some defaults are lower (docs/reference/deployment.md)." },

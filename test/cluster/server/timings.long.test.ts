@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Timings } from "../../../src/config/config.ts";
-import { defaultTimings, shortTimings } from "../../../src/config/defaults.ts";
+import { defaultTimings } from "../../../src/config/defaults.ts";
+import { shortTimings } from "../../support/short-timings.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 
 // Goal: the default timings ride out the pauses of ordinary machines, and nobody waits for them without need. Method:

@@ -242,7 +242,7 @@ describe("problems of a configuration come together, with file, line and what is
   test("several problems", async () => {
     const said = await server(
       "me: 7\nservers:\n  - { ip: 127.0.0.1, port: 70000 }\n  - { ip: 127.0.0.1, prot: 1 }\ntimngs: {}\n" +
-        "timings:\n  heartbeat: 700ms\n",
+        "timings:\n  heartbeat: 2s\n",
     );
     expect(said).toContain("problems");
     for (const line of [

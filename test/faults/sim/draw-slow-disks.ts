@@ -1,6 +1,6 @@
 import { defaultTimeoutMs } from "../../../src/config/config.ts";
-import { shortTimings } from "../../../src/config/defaults.ts";
 import type { Prng } from "../../../src/env/prng.ts";
+import { shortTimings } from "../../support/short-timings.ts";
 import type { Incident, Plan } from "./plan.ts";
 
 /** Returns the world with the short election timeouts, and with disks that all need about `writeMs` for a durable write. */

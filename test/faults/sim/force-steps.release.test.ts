@@ -1,12 +1,13 @@
 // Goal: a force that links the store's files gives the state of one that rewrites them, whichever step a crash hits.
 import { expect, test } from "bun:test";
-import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
+import { defaultHistory, defaultLimits } from "../../../src/config/defaults.ts";
 import { eventPrefix, metaKey, signingKeysKey } from "../../../src/kv/keys.ts";
 import { readMeta } from "../../../src/kv/meta.ts";
 import { readManifest } from "../../../src/leveldb/manifest.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { StoppedNode } from "../../../src/offline/stopped-node.ts";
 import { forceNewCluster } from "../../../src/server/start/force.ts";
+import { shortTimings } from "../../support/short-timings.ts";
 import { calmWorld } from "./calm-world.ts";
 import { ForceWorld } from "./force-world.ts";
 import { SimProcess } from "./sim-process.ts";

@@ -5,7 +5,7 @@
 
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
+import { defaultHistory, defaultLimits } from "../../../src/config/defaults.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
@@ -14,6 +14,7 @@ import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { Replica } from "../../../src/replica/replica.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { forceNewCluster } from "../../../src/server/start/force.ts";
+import { shortTimings } from "../../support/short-timings.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { calmWorld } from "./calm-world.ts";
 import { EventLoop } from "./event-loop.ts";

@@ -5,8 +5,9 @@
  */
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import { defaultEtcd, defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
+import { defaultEtcd, defaultHistory, defaultLimits } from "../../../src/config/defaults.ts";
 import { replaceEtcdFiles } from "../../../src/offline/etcd-swap.ts";
+import { shortTimings } from "../../support/short-timings.ts";
 // A start loads it on demand, for which virtual time does not wait.
 import "../../../src/offline/flat-move.ts";
 import { Prng } from "../../../src/env/prng.ts";

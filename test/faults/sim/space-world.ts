@@ -5,7 +5,7 @@
  */
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
+import { defaultHistory, defaultLimits } from "../../../src/config/defaults.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { emptyBytes } from "../../../src/lib/bytes.ts";
@@ -15,6 +15,7 @@ import { reserveFileBytesOn } from "../../../src/replica/space/budget.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { eventKinds } from "../../../src/wire/history/event.ts";
+import { shortTimings } from "../../support/short-timings.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { calmWorld } from "./calm-world.ts";
 import { EventLoop } from "./event-loop.ts";

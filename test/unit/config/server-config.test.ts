@@ -41,16 +41,20 @@ describe("a configuration that works", () => {
     expect(warnings).toEqual([]);
   });
 
-  test("has etcd's timings, or the short ones beside a heartbeat or an election timeout that it gives", () => {
+  test("has etcd's timings, and fits the missing ones to those that it gives", () => {
     const timingsOf = (given: string) => {
       const { timings } = parseServerConfig(`me: 1\n${three}timings: {${given}}\n`, "n.yml").config;
       return [timings.heartbeatMs, timings.electionMinMs, timings.electionMaxMs];
     };
     expect(timingsOf("")).toEqual([100, 1000, 2000]);
     expect(timingsOf("tick: 50ms, diskStall: 1s")).toEqual([100, 1000, 2000]);
-    expect(timingsOf("heartbeat: 20ms")).toEqual([20, 300, 600]);
-    expect(timingsOf("electionMin: 80ms")).toEqual([50, 80, 600]);
-    expect(timingsOf("electionMax: 700ms")).toEqual([50, 300, 700]);
+    for (const given of ["heartbeat: 100ms", "electionMin: 1s", "electionMax: 2s"])
+      expect(timingsOf(given)).toEqual([100, 1000, 2000]);
+    expect(timingsOf("heartbeat: 20ms")).toEqual([20, 1000, 2000]);
+    expect(timingsOf("electionMin: 80ms")).toEqual([16, 80, 160]);
+    expect(timingsOf("electionMin: 3s")).toEqual([100, 3000, 6000]);
+    expect(timingsOf("electionMax: 701ms")).toEqual([70, 350, 701]);
+    expect(timingsOf("electionMax: 10s")).toEqual([100, 1000, 10_000]);
   });
 
   test("may name another address to listen on, also all addresses of the machine", () => {
@@ -353,8 +357,8 @@ describe("a configuration with a problem", () => {
     ],
     [
       "a heartbeat as long as the election timeout",
-      `me: 0\n${three}timings:\n  heartbeat: 300ms\n`,
-      "n.yml:7: timings.electionMin: found 300ms (the default); wanted more than heartbeat (300ms)",
+      `me: 0\n${three}timings:\n  heartbeat: 1s\n`,
+      "n.yml:7: timings.electionMin: found 1s (the default); wanted more than heartbeat (1s)",
     ],
     [
       "election timeouts in the wrong order",
@@ -391,7 +395,7 @@ servers:
     port: 5001
 timings:
   tick: 0
-  electionMin: 700ms
+  heartbeat: 2s
 limits:
   connections: many
 logLevel: loud
@@ -403,7 +407,7 @@ logLevel: loud
         "n.yml:4: servers[0].port: found 0; wanted a port from 1 to 65535",
         'n.yml:5: servers[1].ip: found "no host!"; wanted an IP address or a host name',
         "n.yml:8: timings.tick: found 0; wanted a duration from 1ms to 1s, such as 50ms or 5s",
-        "n.yml:9: timings.electionMax: found 600ms (the default); wanted more than electionMin (700ms)",
+        "n.yml:9: timings.electionMin: found 1s (the default); wanted more than heartbeat (2s)",
         'n.yml:11: limits.connections: found "many"; wanted a whole number from 1 to 1000000',
         'n.yml:12: logLevel: found "loud"; wanted one of error, warn, info, debug',
       ].join("\n"),

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { shortTimings } from "../../../src/config/defaults.ts";
 import { restTicksOf, Ticker } from "../../../src/replica/ticker.ts";
+import { shortTimings } from "../../support/short-timings.ts";
 import { CostlyClock } from "./driver-bench.ts";
 
 function restingTicker(node = { isBusy: false, follows: false }) {

@@ -1,7 +1,8 @@
 import { clientEndsOf } from "../../../../src/client/client-ends.ts";
 import { KVClient } from "../../../../src/client/kv-client.ts";
-import { defaultLimits, shortTimings } from "../../../../src/config/defaults.ts";
+import { defaultLimits } from "../../../../src/config/defaults.ts";
 import { KVServer } from "../../../../src/server/kv-server.ts";
+import { shortTimings } from "../../../support/short-timings.ts";
 import { MemoryTables } from "../../../support/simulated/memory-tables.ts";
 import { quickPasswords } from "../../../support/simulated/quick-passwords.ts";
 import { PowerCut, SimDisk } from "../sim-disk.ts";

@@ -1,7 +1,8 @@
 import { clientEndsOf, KVClient } from "../../../../src/client/kv-client.ts";
-import { defaultHistory, defaultLimits, shortTimings } from "../../../../src/config/defaults.ts";
+import { defaultHistory, defaultLimits } from "../../../../src/config/defaults.ts";
 import { Prng } from "../../../../src/env/prng.ts";
 import { KVServer } from "../../../../src/server/kv-server.ts";
+import { shortTimings } from "../../../support/short-timings.ts";
 import { MemoryTables } from "../../../support/simulated/memory-tables.ts";
 import { EventLoop } from "../event-loop.ts";
 import { SimDisk } from "../sim-disk.ts";
