@@ -22,7 +22,7 @@ import {
   timeoutOf,
 } from "./call-options.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
-import { attemptTimeoutMs } from "./client-limits.ts";
+import { attemptTimeoutMs, passwordAttemptMsOf } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
 import { ClusterCheck } from "./cluster/cluster-check.ts";
@@ -206,7 +206,9 @@ export class ClientCore {
         reason === undefined ? { type: "connected", address } : { type: "disconnected", address, reason },
       );
     end.expectCluster(this.cluster);
-    end.gate = this.credentials && new ConnectionLogin(end, this.credentials, this.env.clock);
+    end.gate =
+      this.credentials &&
+      new ConnectionLogin(end, this.credentials, this.env.clock, passwordAttemptMsOf(this.timeoutMs));
     this.check?.guard(end);
   }
 }

@@ -21,10 +21,14 @@ export const readsInFlightMax = 1024;
  */
 export const attemptTimeoutMs = 1500;
 /**
- * The timeout of one attempt to log in or to hash a password, in ms. It is long because hashing is slow, and the server may
- * have other passwords queued.
+ * The shortest timeout of an attempt to log in or to hash a password, in ms. It is long because hashing is slow, and the
+ * server may have other passwords queued.
  */
 export const passwordAttemptMs = 3000;
+/** Another attempt would begin the hash again, so the first one gets all of a call's time limit but the last 2 s. */
+export function passwordAttemptMsOf(timeoutMs: number): number {
+  return Math.max(passwordAttemptMs, timeoutMs - 2000);
+}
 /**
  * How long the client waits for a connection to a server before it tries the next server, in ms. Connecting continues in
  * the background, so a distant server may be ready when the client tries it again.

@@ -439,8 +439,8 @@ export class KVClient extends KeyClient implements KeySpace {
    *
    * @internal
    */
-  statusFromHere(): Promise<NodeStatus[]> {
-    return statusFromHere(this.#core);
+  statusFromHere(waitMs?: number): Promise<NodeStatus[]> {
+    return statusFromHere(this.#core, waitMs);
   }
 
   /**
@@ -506,10 +506,10 @@ export class KVClient extends KeyClient implements KeySpace {
 
   /**
    * Returns each member's version, whether the members can be rolled back, and what waits for the next feature level.
-   * Rejects with a KVError when no member answers.
+   * Each member may take the client's whole timeout. Rejects with a KVError when no member answers.
    */
   async upgradeStatus(): Promise<UpgradeStatus> {
-    const nodes = await this.status();
+    const nodes = await statusOfAll(this.#core, adminCalls.status, false, undefined, this.#core.timeoutMs);
     const status = judgeUpgrade(nodes);
     if (status !== undefined) return status;
     const causes = nodes.map(({ address, error = "it belongs to no cluster" }) => `${address}: ${error}`);

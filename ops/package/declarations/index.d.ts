@@ -2842,7 +2842,7 @@ declare class KVClient extends KeyClient implements KeySpace {
     usage(options?: UsageOptions): Promise<Usage>;
     /**
      * Returns each member's version, whether the members can be rolled back, and what waits for the next feature level.
-     * Rejects with a KVError when no member answers.
+     * Each member may take the client's whole timeout. Rejects with a KVError when no member answers.
      */
     upgradeStatus(): Promise<UpgradeStatus>;
     /**

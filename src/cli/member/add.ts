@@ -23,18 +23,18 @@ export const memberAddCommand: Command = {
     "",
     "Exit status:",
     "  0  the server is a voter now, or already was one",
-    "  2  the server did not join within 10 s, or it was removed from the cluster",
-    "  3  the leader heard nothing from the server for 30 s",
+    "  2  the server did not join within 10 s or --timeout, or it was removed from the cluster",
+    "  3  the leader heard nothing from the server for 30 s or --timeout",
   ].join("\n"),
   examples: ["kvraft member add 127.0.0.1:5004"],
   run: (context, call) => {
     const name = parseMemberName(call.positionals[0]!, memberAddCommand);
-    return withClient(context, call.settings, async (client) =>
+    return withClient(context, call.settings, async (client, { timeoutMs }) =>
       tellChange(
         context,
         call,
         client,
-        await changeWhenCaughtUp(context, client, { promote: [name], replace: [] }),
+        await changeWhenCaughtUp(context, client, { promote: [name], replace: [] }, timeoutMs),
       ),
     );
   },

@@ -42,9 +42,10 @@ export async function changeWhenCaughtUp(
   context: Context,
   client: Client,
   wanted: WantedChange,
+  timeoutMs: number,
 ): Promise<DoneChange> {
   const progress = new ProgressLine(context.stderr);
-  const patience = new WaitLimits(wanted);
+  const patience = new WaitLimits(wanted, timeoutMs);
   let isFirst = true;
   try {
     for (;;) {
@@ -131,20 +132,24 @@ async function isMade(client: Client, { promote, replace }: Found): Promise<bool
 
 /**
  * Limits how long a membership change waits for each of these: a leader to be elected, a new server to join, and a learner
- * to reply.
+ * to reply. A longer timeout of the command extends each limit.
  */
 class WaitLimits {
   readonly #action: string;
+  readonly #appearMs: number;
+  readonly #silentMs: number;
   readonly #startMs = performance.now();
   readonly #heardMs = new Map<string, number>();
   #leaderMs = this.#startMs;
 
-  constructor({ replace }: WantedChange) {
+  constructor({ replace }: WantedChange, timeoutMs: number) {
+    this.#appearMs = Math.max(appearMsMax, timeoutMs);
+    this.#silentMs = Math.max(silentMsMax, timeoutMs);
     this.#action = replace.length > 0 ? "replace a member by" : "add";
   }
 
   get mayAppear(): boolean {
-    return performance.now() - this.#startMs < appearMsMax - 10 * pollMs;
+    return performance.now() - this.#startMs < this.#appearMs - 10 * pollMs;
   }
 
   /**
@@ -154,21 +159,21 @@ class WaitLimits {
   check(list: MemberList, found: Found | undefined): MemberName | undefined {
     const nowMs = performance.now();
     if (found !== undefined) this.#leaderMs = nowMs;
-    else if (nowMs - this.#leaderMs > silentMsMax)
+    else if (nowMs - this.#leaderMs > this.#silentMs)
       throw new KVError(
         "not-done",
         "Unreachable",
-        `Cannot change the members: there was no leader for ${silentMsMax / 1000} s; nothing was changed; ` +
+        `Cannot change the members: there was no leader for ${this.#silentMs / 1000} s; nothing was changed; ` +
           "kvraft status shows which servers are reachable",
       );
     const missing = found?.missing;
-    if (missing !== undefined && nowMs - this.#startMs > appearMsMax)
+    if (missing !== undefined && nowMs - this.#startMs > this.#appearMs)
       throw noMember(this.#action, missing, list);
     for (const { member } of found?.coming ?? []) {
       if (member === undefined || member.role !== "learner") continue;
       if (member.isActive !== false) this.#heardMs.set(member.nodeId, nowMs);
       const heardMs = this.#heardMs.get(member.nodeId) ?? this.#startMs;
-      if (nowMs - heardMs > silentMsMax) throw silent(member);
+      if (nowMs - heardMs > this.#silentMs) throw silent(member, this.#silentMs);
     }
     return missing;
   }
@@ -183,11 +188,11 @@ function progressText(missing: MemberName | undefined, found: Found | undefined)
   return texts.length === 0 ? "changing the members" : texts.join(", ");
 }
 
-function silent(member: MemberStatus): KVError {
+function silent(member: MemberStatus, silentMs: number): KVError {
   return new KVError(
     "not-done",
     "Unreachable",
-    `Cannot make ${titleOf(member)} a voter: the leader has heard nothing from it for ${silentMsMax / 1000} s; ` +
+    `Cannot make ${titleOf(member)} a voter: the leader has heard nothing from it for ${silentMs / 1000} s; ` +
       "nothing was changed, and the server is still a learner; start the server, and run this command again",
   );
 }

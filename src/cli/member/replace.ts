@@ -23,8 +23,8 @@ export const memberReplaceCommand: Command = {
     "",
     "Exit status:",
     "  0  every NEW has replaced its OLD, now or before",
-    "  2  OLD or NEW cannot be used, or NEW did not join within 10 s; nothing was changed",
-    "  3  the leader heard nothing from NEW for 30 s; nothing was changed",
+    "  2  OLD or NEW cannot be used, or NEW did not join within 10 s or --timeout; nothing was changed",
+    "  3  the leader heard nothing from NEW for 30 s or --timeout; nothing was changed",
   ].join("\n"),
   examples: [
     "kvraft member replace 127.0.0.1:5003=127.0.0.1:5004",
@@ -33,12 +33,12 @@ export const memberReplaceCommand: Command = {
   ],
   run: (context, call) => {
     const replacements = call.positionals.map(parseReplacement);
-    return withClient(context, call.settings, async (client) =>
+    return withClient(context, call.settings, async (client, { timeoutMs }) =>
       tellChange(
         context,
         call,
         client,
-        await changeWhenCaughtUp(context, client, { promote: [], replace: replacements }),
+        await changeWhenCaughtUp(context, client, { promote: [], replace: replacements }, timeoutMs),
       ),
     );
   },

@@ -58,7 +58,7 @@ export const statusCommand = defineCommand({
     "  candidate    asks for votes; a pre-candidate first asks whether it could win",
     "  waiting      is in no cluster yet",
     "  foreign      answers as a member of another cluster",
-    "  unreachable  does not answer; the reason is below the table",
+    "  unreachable  does not answer within 1s or --timeout; the reason is shown",
     "",
     "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
     "With the setting backup, a line tells the age of the last good backup.",
@@ -76,7 +76,7 @@ export const statusCommand = defineCommand({
   run: (context, call): Promise<number> =>
     withBriefClient(context, call.settings, async (client, target) => {
       if (call.flags.has("watch")) return watchStatus(context, client, target, call);
-      const nodes = await client.statusFromHere();
+      const nodes = await client.statusFromHere(call.settings.timeoutMs);
       context.stdout.write(textOf(nodes, call, context.stdout.isTerminal));
       if (leaderOf(nodes) !== undefined) await warnOfNeedlessLogin(context, call.settings, client, target);
       return statusOf(nodes);
@@ -100,7 +100,7 @@ async function watchStatus(
   const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
   await untilStopped(context, async (signal) => {
     for (let isCheckDue = true; ;) {
-      const nodes = await client.statusFromHere();
+      const nodes = await client.statusFromHere(call.settings.timeoutMs);
       const text = textOf(nodes, call, stdout.isTerminal);
       const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;
       if (!(await stdout.send(toUtf8(heading + text)))) return;

@@ -4,6 +4,7 @@ import { type AdminCall, askOnce } from "../../api/call.ts";
 import { type AdminReply, isDenial } from "../../api/call-reply.ts";
 import { withFindings } from "../../api/delays.ts";
 import { type NodeStatus, nodeStatusOf } from "../../api/status.ts";
+import type { Clock } from "../../env/clock.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { printable } from "../../rpc/printable.ts";
@@ -14,19 +15,23 @@ import { onePerServer, withoutWrongGuesses } from "./status-rows.ts";
 
 const action = "ask for the status";
 
-/** Sends `call` to the chosen servers, and returns the status of all. Calls such as `scrub` also reply with a status. */
+/**
+ * Sends `call` to the chosen servers, and returns the status of all. Calls such as `scrub` also reply with a status.
+ * A server that does not answer within `waitMs` counts as unreachable.
+ */
 export async function statusOfAll<Request>(
   core: ClientCore,
   call: AdminCall<Request, string>,
   request: Request,
   isChosen = (_address: string): boolean => true,
+  waitMs = statusTimeoutMs,
 ): Promise<NodeStatus[]> {
   core.checkOpen(action);
   const { search, credentials, env } = core;
   const needsHash =
     credentials !== undefined &&
     (credentials.next(env.clock.monotonicMs())?.type ?? "password") === "password";
-  const timeoutMs = Math.min(needsHash ? passwordAttemptMs : statusTimeoutMs, core.timeoutMs);
+  const timeoutMs = Math.min(Math.max(waitMs, needsHash ? passwordAttemptMs : 0), core.timeoutMs);
   const { ends } = search;
   const denials: KVError[] = [];
   const statusOf = async (end: ClientEnd): Promise<NodeStatus> => {
@@ -34,7 +39,7 @@ export async function statusOfAll<Request>(
     const deadlineMs = env.clock.monotonicMs() + core.timeoutMs;
     const ask = (ms: number): Promise<AdminReply<string>> =>
       isChosen(address) ? askOnce(end, call, request, ms) : askOnce(end, adminCalls.status, false, ms);
-    let reply = await ask(timeoutMs);
+    let reply = await askUntil(env.clock, Math.min(waitMs, timeoutMs), timeoutMs, ask);
     const leftMs = Math.min(timeoutMs, deadlineMs - env.clock.monotonicMs());
     // A firewall may have forgotten only that connection.
     if (wasReplaced(reply, end) && leftMs > 0) reply = withLikelyCause(await ask(leftMs), end);
@@ -52,6 +57,24 @@ export async function statusOfAll<Request>(
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
   core.checkOpen(action);
   return [...withFindings(all), ...displacedOf(all)];
+}
+
+/** A dial to a silent server gives up after a few seconds, so it is repeated for `waitMs`. A closed port fails at once. */
+async function askUntil(
+  clock: Clock,
+  waitMs: number,
+  timeoutMs: number,
+  ask: (timeoutMs: number) => Promise<AdminReply<string>>,
+): Promise<AdminReply<string>> {
+  const firstMs = clock.monotonicMs();
+  for (let askedMs = firstMs; ;) {
+    const reply = await ask(Math.ceil(timeoutMs - (askedMs - firstMs)));
+    const nowMs = clock.monotonicMs();
+    const wasSilent =
+      reply.kind === "failure" && reply.lost === "unreachable" && nowMs - askedMs > statusTimeoutMs;
+    if (!wasSilent || nowMs - firstMs >= waitMs) return reply;
+    askedMs = nowMs;
+  }
 }
 
 /** Whether the connection was lost before the reply, and a new one works. */

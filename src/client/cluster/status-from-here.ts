@@ -16,14 +16,14 @@ import { statusOfAll } from "./cluster-status.ts";
 import { type MemberAddress, onePerServer } from "./status-rows.ts";
 
 /** Returns the status of all servers. If too few answer to show a quorum, one of them is asked to prove it. */
-export async function statusFromHere(core: ClientCore): Promise<NodeStatus[]> {
-  const nodes = await statusOfAll(core, adminCalls.status, false);
+export async function statusFromHere(core: ClientCore, waitMs = statusTimeoutMs): Promise<NodeStatus[]> {
+  const nodes = await statusOfAll(core, adminCalls.status, false, undefined, waitMs);
   if (nodes.every(({ reachable }) => reachable)) return nodes;
   const { health, leader } = judgeCluster(nodes);
   const witness = leader ?? nodes.find((node) => node.leader) ?? nodes.find((node) => node.memberCount);
   const end = core.search.ends.find(({ address }) => formatAddress(address) === witness?.address);
   if (health !== "unavailable" || witness === undefined || end === undefined) return nodes;
-  const timeoutMs = Math.min(statusTimeoutMs, core.timeoutMs);
+  const timeoutMs = Math.min(waitMs, core.timeoutMs);
   const [members, hasQuorum] = await Promise.all([
     leader ? undefined : membersAt(end, timeoutMs),
     Boolean(witness.leader) && confirmsRead(end, timeoutMs),

@@ -1,8 +1,8 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import type { CallOptions } from "../call-options.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { passwordAttemptMs } from "../client-limits.ts";
+import { passwordAttemptMsOf } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { passwordCredential } from "./given-users.ts";
 import { readUsers, sendUserChange } from "./user-calls.ts";
@@ -65,7 +65,9 @@ export class Auth {
     // Use temporary connections: logging in on a shared one would make this client's other calls run as `user`.
     const ask = () =>
       this.#core.onOwnConnections((calls) =>
-        calls.ask("log in", adminCalls.login, credential, options, { attemptMs: passwordAttemptMs }),
+        calls.ask("log in", adminCalls.login, credential, options, {
+          attemptMs: passwordAttemptMsOf(timeoutOf(options, this.#core.timeoutMs)),
+        }),
       );
     let { token, lifeMs } = await ask();
     // A member that has not applied the users yet gives no token. The status comes only from a member that is up to date.

@@ -1,7 +1,7 @@
 import { adminCalls } from "../../api/admin-calls.ts";
-import type { CallOptions } from "../call-options.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { passwordAttemptMs } from "../client-limits.ts";
+import { passwordAttemptMsOf } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { checkName, checkPassword } from "./given-users.ts";
 import { askOlderPassword, type OlderPassword } from "./older-password.ts";
@@ -82,7 +82,7 @@ export class Users {
     const request = { present: checkPassword(present), next: checkPassword(password) };
     const { user } = await readUsers(this.#core, name, options);
     await this.#core.calls.ask(name, adminCalls.changeOwnPassword, request, options, {
-      attemptMs: passwordAttemptMs,
+      attemptMs: passwordAttemptMsOf(timeoutOf(options, this.#core.timeoutMs)),
     });
     this.#core.credentials?.passwordChanged(user!, password);
   }

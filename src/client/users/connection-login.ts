@@ -26,6 +26,7 @@ export class ConnectionLogin implements CallGate {
   readonly #end: ClientEnd;
   readonly #credentials: Credentials;
   readonly #clock: Clock;
+  readonly #attemptMs: number;
   /**
    * Identifies the connection on which the client has logged in. Each connection has its own `HelloReply` object.
    * So a different object means that the client has reconnected, and must log in again.
@@ -43,10 +44,11 @@ export class ConnectionLogin implements CallGate {
    */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
-  constructor(end: ClientEnd, credentials: Credentials, clock: Clock) {
+  constructor(end: ClientEnd, credentials: Credentials, clock: Clock, attemptMs = passwordAttemptMs) {
     this.#end = end;
     this.#credentials = credentials;
     this.#clock = clock;
+    this.#attemptMs = attemptMs;
   }
 
   holds(call: PendingCall): boolean {
@@ -92,10 +94,10 @@ export class ConnectionLogin implements CallGate {
     let connection: HelloReply | undefined;
     const write = (body: ByteWriter) => {
       connection = this.#end.helloReply;
-      encodeRequestHead(body, passwordAttemptMs);
+      encodeRequestHead(body, this.#attemptMs);
       adminCalls.login.request.write(body, credential);
     };
-    const result = await this.#end.call(method.login, write, passwordAttemptMs);
+    const result = await this.#end.call(method.login, write, this.#attemptMs);
     if (!result.ok) return { ...result, wasSent: false };
     const reply = replyOf(result, grantCodec);
     const code = reply.kind === "answer" ? reply.status : reply.code;

@@ -3,9 +3,9 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import type { UserChange } from "../../wire/users/user-change.ts";
 import { checkOptions, optionsOf, refusalOf } from "../arguments/unknown-options.ts";
-import type { CallOptions } from "../call-options.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { passwordAttemptMs } from "../client-limits.ts";
+import { passwordAttemptMsOf } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { checkPassword } from "./given-users.ts";
 import { type UserList, userListOf } from "./user-list.ts";
@@ -37,7 +37,9 @@ export async function hashOf(
   if (password === null) return "";
   checkPassword(password);
   checkOptions(name, options, optionsOf.call);
-  return core.calls.ask(name, adminCalls.hashPassword, password, options, { attemptMs: passwordAttemptMs });
+  return core.calls.ask(name, adminCalls.hashPassword, password, options, {
+    attemptMs: passwordAttemptMsOf(timeoutOf(options, core.timeoutMs)),
+  });
 }
 
 /** Reads the users and roles that the caller may see. */
