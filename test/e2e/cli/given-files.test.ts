@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "../../support/processes/binary.ts";
+import { binary, kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
-import { cleanUp, track } from "../../support/processes/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 
 // Goal: a command never hangs on a file that the user names, also when it is an empty pipe, an endless device or a
 // directory.
@@ -61,8 +61,25 @@ test("a value is read from /dev/null, and from a named pipe whose writer comes l
 test("a value and a configuration are read from descriptors that the shell has opened", async () => {
   const script = `"$0" -e "$1" put key @<(printf piped) && "$0" -c <(printf "servers: [$2]") get key`;
   const servers = cluster.ports.map((port) => `{ip: 127.0.0.1, port: ${port}}`).join(", ");
-  const { binary } = await import("../../support/processes/binary.ts");
   const child = Bun.spawn(["bash", "-c", script, binary, cluster.endpoints, servers], { stdout: "pipe" });
   expect(await new Response(child.stdout).text()).toBe("OK\npiped\n");
   expect(await child.exited).toBe(0);
+});
+
+test("user add --url reads a piped configuration only once", async () => {
+  const script = `"$0" user add shop --url -c <(printf "servers: [$1]")`;
+  const { stdout, code } = await kvraft(["-c", script, binary, cluster.endpoints], { binary: "bash" });
+  expect([code, stdout]).toEqual([0, expect.stringMatching(/^kvraft:\/\/shop:/)]);
+});
+
+test("snapshot save takes the backup key of an open server's ./kvraft.yml", async () => {
+  const cwd = temporaryDirectory();
+  const servers = `servers: [${cluster.endpoints}]\n`;
+  await Bun.write(join(cwd, "kvraft/client.yml"), servers);
+  await Bun.write(join(cwd, "kvraft.yml"), `${servers}backup: {to: backups, keyFile: backup.key}\n`);
+  const run = (...args) => kvraft(["snapshot", ...args], { cwd, env: { XDG_CONFIG_HOME: cwd } });
+  expect((await run("keygen", "backup.key")).code).toBe(0);
+  expect((await run("save", "saved")).stderr).toContain("encrypted with backup.keyFile");
+  expect((await run("inspect", "saved")).code).not.toBe(0);
+  expect((await run("inspect", "saved", "--backup-key", "backup.key")).code).toBe(0);
 });

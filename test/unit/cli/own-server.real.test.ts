@@ -34,6 +34,8 @@ const besideProduction = (local) => ({ "kvraft.yml": local, [system]: secure(pro
 test.each([
   ["a typo", `${secure(trial)}histroy: {age: 1d}\n`, "did you mean history"],
   ["a misspelt secure", secure(trial).replace("secure", "secur"), "did you mean secure"],
+  ["a typo of an open server", "servers: [localhost:5001]\nhistroy: {age: 1d}\n", "did you mean history"],
+  ["a wrong value", "servers: [localhost:5001]\nhistory: {age: soon}\n", "history.age"],
   ["broken YAML", `${secure(trial)}[`, "kvraft.yml:4"],
   ["other machines", secure("stage1.invalid"), "only other machines"],
   ["no permission", null, "permission denied"],
@@ -90,6 +92,9 @@ test("a command reaches neither the default servers nor those of the user's file
       "other servers than /config/kvraft/client.yml",
     );
   expect(await targetOf(withUserFile(`${secure(production)}x: 1`), variables)).toContain("by ./kvraft.yml");
+  expect(await targetOf(withUserFile(`servers: [${production}]\nx: 1`), variables)).toContain(
+    "by ./kvraft.yml",
+  );
   for (const text of [undefined, secure(production), "apiVersion: v1\nsecure: true\n---\n"])
     expect(await targetOf(withUserFile(text), variables)).toBe(production);
 });
@@ -103,6 +108,11 @@ test("the user's file is used beside a ./kvraft.yml that lists its servers, also
     const files = { "kvraft.yml": local, "/config/kvraft/client.yml": `servers: [${named}]` };
     expect(await targetOf(files, { XDG_CONFIG_HOME: "/config" })).toBe(named);
   }
+});
+
+test("the shipped files for servers and for Kubernetes may be ./kvraft.yml", async () => {
+  for (const path of ["config/server1.yml", "config/every-option.yml", "ops/kubernetes/kvraft.yml"])
+    expect(await targetOf({ "kvraft.yml": await Bun.file(path).text() })).toBe(guesses);
 });
 
 test("the default servers begin with the first one that ./kvraft.yml lists", async () => {
