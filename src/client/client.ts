@@ -37,7 +37,7 @@ import { type PurgeOptions, type PurgeReport, runPurge } from "./cluster/purge.t
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { statusFromHere } from "./cluster/status-from-here.ts";
 import { measureUsage, type Usage, type UsageOptions } from "./cluster/usage.ts";
-import { Collection } from "./collection/collection.ts";
+import { Collection, type CollectionOptions } from "./collection/collection.ts";
 import type { StandardSchema } from "./collection/schema.ts";
 import { traceMethods } from "./diagnostics.ts";
 import { KeyClient } from "./key-client.ts";
@@ -249,8 +249,8 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   collection<Value = unknown, Input = Value>(
     prefix: CollectionKey,
-    schema?: StandardSchema<Input, Value> | PrefixOptions,
-    options?: PrefixOptions,
+    schema?: StandardSchema<Input, Value> | CollectionOptions,
+    options?: CollectionOptions,
   ): Collection<Value, Input> {
     return new Collection(this, this.#core, prefix, schema, options);
   }

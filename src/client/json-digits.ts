@@ -14,6 +14,23 @@ export function mayHaveLongNumber(text: string): boolean {
   return longNumber.test(text);
 }
 
+/** These are in all supported runtimes, but not yet in the declarations of TypeScript. */
+const exactJson = JSON as JSON & {
+  parse(
+    text: string,
+    revive: (name: string, value: unknown, context: { source: string }) => unknown,
+  ): unknown;
+  rawJSON(text: string): object;
+};
+
+/** Parses a text so that `JSON.stringify` gives each long number the digits that it has had. */
+export function parseWithDigits(text: string): unknown {
+  if (!mayHaveLongNumber(text)) return JSON.parse(text);
+  return exactJson.parse(text, (_: string, value: unknown, { source }: { source: string }) =>
+    typeof value === "number" ? exactJson.rawJSON(source) : value,
+  );
+}
+
 /** Returns the numbers that lose digits when `text` is parsed. */
 export function roundedNumbersIn(text: string): number[] {
   return longNumbersIn(text).filter(isRounded).map(Number);

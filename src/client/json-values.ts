@@ -11,10 +11,6 @@ export function isContainer(value: Json | undefined): value is Json[] | Record<s
   return typeof value === "object" && value !== null;
 }
 
-export function isObject(value: Json | undefined): value is Record<string, Json> {
-  return isContainer(value) && !Array.isArray(value);
-}
-
 /** Returns a field or an item, but nothing that is inherited, such as `constructor`. */
 export function partOf(value: Json | undefined, name: string): Json | undefined {
   return isContainer(value) && Object.hasOwn(value, name) ? (value as Record<string, Json>)[name] : undefined;

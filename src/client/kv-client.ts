@@ -69,7 +69,7 @@ export type {
   VerifyOptions,
 } from "./cluster/standby-control.ts";
 export type { Space, Usage, UsageOptions } from "./cluster/usage.ts";
-export type { Collection } from "./collection/collection.ts";
+export type { Collection, CollectionOptions } from "./collection/collection.ts";
 export type {
   CollectionCache,
   CollectionCacheOptions,

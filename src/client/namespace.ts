@@ -12,7 +12,7 @@ import type {
   RenameOptions,
   WriteOptions,
 } from "./call-options.ts";
-import { Collection } from "./collection/collection.ts";
+import { Collection, type CollectionOptions } from "./collection/collection.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import type { StandardSchema } from "./collection/schema.ts";
 import type { KeyClient } from "./key-client.ts";
@@ -87,8 +87,8 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
 
   collection<Value = unknown, Input = Value>(
     prefix: CollectionKey,
-    schema?: StandardSchema<Input, Value> | PrefixOptions,
-    options?: PrefixOptions,
+    schema?: StandardSchema<Input, Value> | CollectionOptions,
+    options?: CollectionOptions,
   ): Collection<Value, Input> {
     return new Collection(this, this.#context, prefix, schema, options, this.#prefix);
   }

@@ -323,6 +323,20 @@ rule(
 );
 
 rule(
+  "no result depends on a function's text, or on the internals of a schema",
+  (tree) => [
+    ...findLines(tree, isInModule, /Function\.prototype\.toString|\b(_zod|_def)\b|"~(?!standard")[a-z]{3,}"/),
+    ...findLines(
+      tree,
+      (file) => file.startsWith("src/client/collection/"),
+      /\.toString\(|\bschema\??\.(?!ts")\w/,
+    ),
+  ],
+  ...linesIn("client", "Function.prototype.toString.call(a)", "a._zod.def", "a._def", 'a["~run"]'),
+  ...linesIn("client/collection", "a.toString()", "schema.entries"),
+);
+
+rule(
   "no error of the type checker is silenced",
   (tree) => findLines(tree, isInModule, /@ts-(ignore|expect-error|nocheck)/, allLines),
   ...linesIn("cli", "// @ts-ignore", "// @ts-expect-error"),

@@ -1620,8 +1620,9 @@ interface SchemaIssue {
 
 interface ReplaceOption {
     /**
-     * Says that the value is no output of the schema, and replaces the stored one, with its unknown fields. Without this
-     * option, a put of a key that was read changes only what the program has changed, or is refused.
+     * Confirms that the put replaces a value that was read through a schema, with the fields that this schema does not know.
+     * `putIfRevision` needs it for an existing key, and so does a put in a transaction that has read the key. To change a
+     * value, use `modify` instead.
      */
     readonly replace?: boolean | undefined;
 }
@@ -1708,11 +1709,18 @@ interface CollectionWatch<Value> extends Omit<Watch, typeof Symbol.asyncIterator
 }> {
 }
 
+interface CollectionOptions extends PrefixOptions {
+    /**
+     * Stores exactly the JSON that a write is given, once the schema has accepted it, including unknown fields and secrets.
+     * Use it for a schema whose conversions are meant for reads, as from cents to units.
+     */
+    readonly storeAsGiven?: boolean | undefined;
+}
 /**
  * The keys with one prefix, whose values are JSON of one type. Keys are strings or arrays, without the prefix. A write
- * stores the JSON of its `Input` without the fields that the schema strips, and a read returns the schema's output, the
- * `Value`. Each method is that of `KVClient`, and also rejects with `NotValid` for a value that fails the schema, and with
- * `NotJson` for a stored value that is no JSON.
+ * stores the JSON of its `Input`, without the fields that the schema strips and with the defaults that it fills in. A read
+ * returns the schema's output, the `Value`. Each method is that of `KVClient`, and also rejects with `NotValid` for a value
+ * that fails the schema, and with `NotJson` for a stored value that is no JSON.
  */
 declare class Collection<Value = unknown, Input = Value> {
     #private;
@@ -1722,13 +1730,14 @@ declare class Collection<Value = unknown, Input = Value> {
     getEntry(key: CollectionKey, options?: ReadOptions): Promise<CollectionEntry<Value> | undefined>;
     /** Reads several keys at one revision. Returns their values in the order of `keys`, with undefined for a missing key. */
     getMany(keys: Iterable<CollectionKey>, options?: ReadOptions): Promise<(Value | undefined)[]>;
-    /** Sets the value of a key, and resolves with the revision of the write. */
+    /** Creates a key or replaces its whole value, and resolves with the revision of the write. */
     put(key: CollectionKey, value: Input, options?: PutOptions & ReplaceOption): Promise<number>;
     /** Creates a key only if it does not exist yet, and resolves with whether it did so. */
     putIfAbsent(key: CollectionKey, value: Input, options?: PutOptions): Promise<boolean>;
     /**
-     * Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. With a schema, it
-     * reads the key first, and then writes as a put of a transaction does. Later writes of the client wait for that read.
+     * Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. With a schema and
+     * a revision above 0, it needs the option `replace`, and reads the key first to check its TTL and its lease. Later writes
+     * of the client wait for that read.
      */
     putIfRevision(key: CollectionKey, value: Input, revision: number, options?: PutOptions & ReplaceOption): Promise<boolean>;
     /**
@@ -2265,8 +2274,8 @@ declare class TransactionCollection<Value = unknown, Input = Value> {
      */
     modify(key: CollectionKey, next: Modifier<Input>, options?: ModifiedLifetime): Promise<CollectionEntry<Value> | undefined>;
     /**
-     * Sets the value of a key. After a read of the key, it changes only what the function has changed. It throws TypeError
-     * where that could lose data, as with a transform that would run twice, or with a TTL or a lease that it would drop.
+     * Creates a key or replaces its whole value. With a schema, it needs the option `replace` if the transaction has read the
+     * key's value through a schema. It also throws TypeError if it would drop a TTL or a lease that was read.
      */
     put(key: CollectionKey, value: Input, options?: GivenLifetime & ReplaceOption): void;
     /** Adds `by` to a counter, without reading it. See `ActiveTransaction.increment` and `Collection.increment`. */
@@ -2381,7 +2390,7 @@ declare class Namespace implements Omit<KeyClient, "compact" | "revisionBefore">
     #private;
     /** Returns a namespace within this one. */
     namespace(prefix: GivenKey, options?: PrefixOptions): Namespace;
-    collection<Value = unknown, Input = Value>(prefix: CollectionKey, schema?: StandardSchema<Input, Value> | PrefixOptions, options?: PrefixOptions): Collection<Value, Input>;
+    collection<Value = unknown, Input = Value>(prefix: CollectionKey, schema?: StandardSchema<Input, Value> | CollectionOptions, options?: CollectionOptions): Collection<Value, Input>;
     get(key: GivenBytes, options?: ReadOptions): Promise<string | undefined>;
     getBytes(key: GivenBytes, options?: ReadOptions): Promise<Bytes | undefined>;
     getJson<Value = unknown>(key: GivenBytes, options?: ReadOptions): Promise<Value | undefined>;
@@ -2678,7 +2687,7 @@ declare class KVClient extends KeyClient implements KeySpace {
      * const flags = client.collection("flags/", z.object({ percent: z.number() }));
      * await flags.put("checkout", { percent: 10 });
      */
-    collection<Value = unknown, Input = Value>(prefix: CollectionKey, schema?: StandardSchema<Input, Value> | PrefixOptions, options?: PrefixOptions): Collection<Value, Input>;
+    collection<Value = unknown, Input = Value>(prefix: CollectionKey, schema?: StandardSchema<Input, Value> | CollectionOptions, options?: CollectionOptions): Collection<Value, Input>;
     /**
      * Runs `work` as one strictly serializable transaction, and resolves with its result. `work` reads and writes through
      * `tx`. Its writes are applied together after it has returned, if nothing that it has read has changed.
@@ -3084,6 +3093,7 @@ export {
     type CollectionEntry,
     type CollectionEvent,
     type CollectionKey,
+    type CollectionOptions,
     type CollectionRange,
     type CollectionScanOptions,
     type CollectionUpdate,

@@ -4,40 +4,37 @@ import { printableQuote } from "../../rpc/printable.ts";
 import type { CounterBounds } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { withStoredDigits } from "../json-digits.ts";
-import { type Json, jsonOf, jsonTextOf, parseJson } from "../json-values.ts";
+import { jsonOf, jsonTextOf, parseJson } from "../json-values.ts";
 import { KVError, withKey } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { checkNext } from "../writes/read-then-write.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
-import { mergedValueOf } from "./merged-value.ts";
-import { readsAs } from "./output-json.ts";
 import { resultOf, type StandardSchema, validated } from "./schema.ts";
-import { showsAllFields, withoutStrippedFields } from "./stripped-fields.ts";
-import { lossOfWriteBack } from "./write-back.ts";
+import { type ModifiedValues, TypedWrite, unknownFieldsOf } from "./typed-write.ts";
 
 export interface ReplaceOption {
   /**
-   * Says that the value is no output of the schema, and replaces the stored one, with its unknown fields. Without this
-   * option, a put of a key that was read changes only what the program has changed, or is refused.
+   * Confirms that the put replaces a value that was read through a schema, with the fields that this schema does not know.
+   * `putIfRevision` needs it for an existing key, and so does a put in a transaction that has read the key. To change a
+   * value, use `modify` instead.
    */
   readonly replace?: boolean | undefined;
 }
 
-/** What the caller of a write has read before it. */
+/** What the caller of a write has read before it, so that long numbers keep their digits. */
 export interface PriorRead {
   /** The value of the written key, if it is JSON. */
   readonly stored: string | undefined;
-  /** Whether the caller has got the schema's output for that value. */
-  readonly hasSeenOutput?: boolean | undefined;
-  /** Whether the key still has `stored`, or a value that was derived from it. */
-  readonly mayMerge?: boolean | undefined;
-  readonly onMerge?: (() => void) | undefined;
-  readonly replace?: boolean | undefined;
-  /** Whether the transaction has read an unknown field with this name and value. */
-  readonly hasReadField?: ((field: string) => boolean) | undefined;
   /** The numbers of other keys that have lost digits. */
   readonly roundedNumbers?: ReadonlySet<number> | undefined;
+}
+
+/** What `modify` needs to know of the other reads of its transaction. */
+interface OtherReads {
+  /** The unknown fields of all values that `modify` has read. Each call adds those of its own value. */
+  readonly unknownFields: Set<string>;
+  roundedNumbersFor(json: string): ReadonlySet<number> | undefined;
 }
 
 /** Converts between the values of a collection and their stored JSON. Each `action` follows "Cannot". */
@@ -45,15 +42,13 @@ export class CollectionCodec<Value, Input> {
   readonly #schema: StandardSchema<Input, Value> | undefined;
   /** With the prefix of the namespace, as errors name a key. */
   readonly #wholePrefix: string;
+  readonly #storesAsGiven: boolean;
   #takesNumbers = false;
 
-  constructor(schema: StandardSchema<Input, Value> | undefined, wholePrefix: string) {
+  constructor(schema: StandardSchema<Input, Value> | undefined, wholePrefix: string, storeAsGiven: boolean) {
+    this.#storesAsGiven = storeAsGiven || schema === undefined;
     this.#schema = schema;
     this.#wholePrefix = wholePrefix;
-  }
-
-  get schema(): StandardSchema | undefined {
-    return this.#schema;
   }
 
   get hasSchema(): boolean {
@@ -68,34 +63,16 @@ export class CollectionCodec<Value, Input> {
    * Returns the text to store for the JSON of a value. Validates that JSON and not the given value, so that whatever is
    * written can be read.
    */
-  encode(action: string, key: string, json: string, read?: PriorRead): string {
-    const schema = this.#schema;
+  encode(action: string, key: string, json: string, read?: PriorRead, modified?: ModifiedValues): string {
+    const [schema, whole] = [this.#schema, this.#wholePrefix + key];
     let text = json;
     if (schema !== undefined) {
-      const input: Json = JSON.parse(json);
-      const output: unknown = validated(schema, input, action, this.#wholePrefix + key);
-      const kept = read?.replace === true ? undefined : read?.stored;
-      const loss =
-        kept !== undefined && read?.hasSeenOutput ? lossOfWriteBack(schema, kept, json) : undefined;
-      // A schema may strip the fields of its input in place.
-      if (!showsAllFields(output === input ? JSON.parse(json) : input, output)) {
-        const old = loss === undefined ? kept : undefined;
-        text = withoutStrippedFields(schema, this.#wholePrefix + key, json, old, read?.hasReadField);
-      }
-      if (loss !== undefined) {
-        const merged = read?.mayMerge ? mergedValueOf(schema, kept!, text) : { loss };
-        if ("loss" in merged) throw this.#refusal(key, merged.loss);
-        text = merged.text;
-        read?.onMerge?.();
-      }
-      // Whatever was kept of the stored value, the next read must return what the program has given.
-      if (kept !== undefined && text !== json && !readsAs(schema, text, json))
-        throw this.#refusal(
-          key,
-          "either drop stored fields that the schema hides, or read differently because of them",
-        );
+      const output = validated(schema, JSON.parse(json), action, whole);
+      const errorOf = (problem: string) =>
+        new TypeError(printableQuote(`Cannot ${action} ${shown(whole)}: ${problem}`));
+      if (!this.#storesAsGiven) text = new TypedWrite(schema, { json, output }, errorOf).storedText(modified);
     }
-    return read ? withStoredDigits(this.#wholePrefix + key, text, read.stored, read.roundedNumbers) : text;
+    return read ? withStoredDigits(whole, text, read.stored, read.roundedNumbers) : text;
   }
 
   /** Turns the function of `modify` or `update` into one of stored bytes. Passes undefined and `deleteKey` on. */
@@ -103,21 +80,21 @@ export class CollectionCodec<Value, Input> {
     action: "modify" | "update",
     key: string,
     next: (value: Input | undefined) => Input | Other | Promise<Input | Other>,
-    otherReadsFor?: (json: string) => Omit<PriorRead, "stored">,
+    others?: OtherReads,
   ): (bytes: Bytes | undefined) => Promise<string | Other> {
     checkNext(action, next);
     return async (bytes) => {
+      const stored = bytes && { output: this.decode(action, key, bytes), json: jsonTextOf(bytes) };
+      if (stored && others && !this.#storesAsGiven)
+        for (const field of unknownFieldsOf(stored)) others.unknownFields.add(field);
       // A schema may change its input, so `next` gets a copy of its own.
-      if (bytes !== undefined) this.decode(action, key, bytes);
-      const given = bytes && (parseJson(bytes) as Input);
+      const given = stored && (JSON.parse(stored.json) as Input);
       const value = await next(given);
       if (value === undefined || typeof value === "symbol") return value as Other;
       if (action === "modify" && !this.hasSchema) checkModified(key, given, value);
       const json = jsonOf(value);
-      return this.encode(action, key, json, {
-        stored: bytes && jsonTextOf(bytes),
-        ...otherReadsFor?.(json),
-      });
+      const read = { stored: stored?.json, roundedNumbers: others?.roundedNumbersFor(json) };
+      return this.encode(action, key, json, read, { stored, unknownFields: others?.unknownFields });
     };
   }
 
@@ -148,13 +125,15 @@ export class CollectionCodec<Value, Input> {
         "refuses; keep counters in a collection of numbers, and give its limits as min and max",
     );
   }
+}
 
-  #refusal(key: string, loss: string): TypeError {
-    const text =
-      `Cannot put ${shown(this.#wholePrefix + key)} after reading it: writing back what was read would ${loss}; ` +
-      "use modify, whose function gets the stored value, or give {replace: true} to replace that value";
-    return new TypeError(printableQuote(text));
-  }
+/** The error of a put over a value that was read through a schema. `key` has its prefix. */
+export function missingReplace(key: string): TypeError {
+  const text =
+    `Cannot put ${shown(key)} after reading it through a schema: a put replaces the whole value, with the fields that ` +
+    "this schema does not know; to change or create the value, use modify(key, (stored) => ({ ...stored, ...changes })), " +
+    "and to replace it, give {replace: true}";
+  return new TypeError(printableQuote(text));
 }
 
 /** Without a schema, nothing else notices a function that returns the value of an expression such as `a && b`. */

@@ -38,7 +38,13 @@ import type { WatchOptions } from "../watch/watch-options.ts";
 import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
 import type { deleteKey, Modifier } from "../writes/read-then-write.ts";
 import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
-import { CollectionCodec, checkReadsValues, type PriorRead, type ReplaceOption } from "./collection-codec.ts";
+import {
+  CollectionCodec,
+  checkReadsValues,
+  missingReplace,
+  type PriorRead,
+  type ReplaceOption,
+} from "./collection-codec.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
 import {
   type CollectionScanOptions,
@@ -57,6 +63,14 @@ interface Parent extends Omit<KeyClient, "compact" | "revisionBefore"> {
   register(key: string, value: string, options: RegisterOptions): Promise<Registration>;
 }
 
+export interface CollectionOptions extends PrefixOptions {
+  /**
+   * Stores exactly the JSON that a write is given, once the schema has accepted it, including unknown fields and secrets.
+   * Use it for a schema whose conversions are meant for reads, as from cents to units.
+   */
+  readonly storeAsGiven?: boolean | undefined;
+}
+
 /** What a transaction needs of a collection. */
 interface CollectionParts<Value, Input> {
   readonly context: CallContext;
@@ -67,9 +81,9 @@ interface CollectionParts<Value, Input> {
 
 /**
  * The keys with one prefix, whose values are JSON of one type. Keys are strings or arrays, without the prefix. A write
- * stores the JSON of its `Input` without the fields that the schema strips, and a read returns the schema's output, the
- * `Value`. Each method is that of `KVClient`, and also rejects with `NotValid` for a value that fails the schema, and with
- * `NotJson` for a stored value that is no JSON.
+ * stores the JSON of its `Input`, without the fields that the schema strips and with the defaults that it fills in. A read
+ * returns the schema's output, the `Value`. Each method is that of `KVClient`, and also rejects with `NotValid` for a value
+ * that fails the schema, and with `NotJson` for a stored value that is no JSON.
  */
 export class Collection<Value = unknown, Input = Value> {
   /** Calls for one key go here, because joining two strings is cheaper than the bytes of a namespace. */
@@ -84,18 +98,26 @@ export class Collection<Value = unknown, Input = Value> {
     parent: Parent,
     context: CallContext,
     givenPrefix: CollectionKey,
-    schemaOrOptions: StandardSchema<Input, Value> | PrefixOptions | undefined,
-    options: PrefixOptions | undefined,
+    schemaOrOptions: StandardSchema<Input, Value> | CollectionOptions | undefined,
+    givenOptions: CollectionOptions | undefined,
     parentPrefix = emptyBytes,
   ) {
-    const hasOnlyOptions = options === undefined && Object.hasOwn(schemaOrOptions ?? {}, "openPrefix");
+    const hasOnlyOptions =
+      givenOptions === undefined &&
+      optionsOf.collection.listed.some((name) => Object.hasOwn(schemaOrOptions ?? {}, name));
     const schema = hasOnlyOptions ? undefined : (schemaOrOptions as StandardSchema<Input, Value> | undefined);
+    const options = hasOnlyOptions ? (schemaOrOptions as CollectionOptions) : givenOptions;
     checkSchema(schema);
+    checkOptions("make the collection", options, optionsOf.collection);
     const prefix = encodePrefix(givenPrefix);
     this.#prefix = prefix;
     this.#parent = parent;
-    this.#ranges = parent.namespace(prefix, hasOnlyOptions ? (schemaOrOptions as PrefixOptions) : options);
-    this.#codec = new CollectionCodec(schema, fromUtf8(parentPrefix) + prefix);
+    this.#ranges = parent.namespace(prefix, { openPrefix: options?.openPrefix });
+    this.#codec = new CollectionCodec(
+      schema,
+      fromUtf8(parentPrefix) + prefix,
+      options?.storeAsGiven === true,
+    );
     this.#parts = { context, prefix: concatBytes([parentPrefix, toUtf8(prefix)]), codec: this.#codec };
   }
 
@@ -142,7 +164,7 @@ export class Collection<Value = unknown, Input = Value> {
     });
   }
 
-  /** Sets the value of a key, and resolves with the revision of the write. */
+  /** Creates a key or replaces its whole value, and resolves with the revision of the write. */
   put(key: CollectionKey, value: Input, options: PutOptions & ReplaceOption = {}): Promise<number> {
     return awaited(() => {
       const own = keyTextOf(key);
@@ -164,8 +186,9 @@ export class Collection<Value = unknown, Input = Value> {
   }
 
   /**
-   * Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. With a schema, it
-   * reads the key first, and then writes as a put of a transaction does. Later writes of the client wait for that read.
+   * Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. With a schema and
+   * a revision above 0, it needs the option `replace`, and reads the key first to check its TTL and its lease. Later writes
+   * of the client wait for that read.
    */
   putIfRevision(
     key: CollectionKey,
@@ -176,6 +199,8 @@ export class Collection<Value = unknown, Input = Value> {
     return awaited(async () => {
       const own = keyTextOf(key);
       checkOptions("put", options, optionsOf.collectionPut);
+      if (revision > 0 && this.#codec.hasSchema && options?.replace !== true)
+        throw missingReplace(fromUtf8(this.#parts.prefix) + own);
       const { scope, timeoutMs, writes } = this.#parts.context;
       const json = jsonOf(value);
       const write = (read: PriorRead | undefined, rest: PutOptions): Promise<boolean> =>
@@ -325,19 +350,15 @@ export class Collection<Value = unknown, Input = Value> {
   }
 
   /** The key may have changed since `revision`. Then nothing is checked, because the write will fail. */
-  async #priorRead(
-    key: string,
-    revision: number,
-    options: PutOptions & ReplaceOption,
-  ): Promise<PriorRead | undefined> {
-    const { timeoutMs, signal, replace } = options;
+  async #priorRead(key: string, revision: number, options: PutOptions): Promise<PriorRead | undefined> {
+    const { timeoutMs, signal } = options;
     const record = await this.#parent.getRecord(this.#key(key), {
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...(signal && { signal }),
     });
     if (record?.modified !== revision) return undefined;
     if (this.#codec.hasSchema) checkStatesLifetime(() => shown(key), lifetimeOf(record), options);
-    return { stored: storedJsonOf(record.value), hasSeenOutput: true, mayMerge: true, replace };
+    return { stored: storedJsonOf(record.value) };
   }
 }
 

@@ -1,15 +1,11 @@
-import { type Bytes, equalBytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
 import { readBytesMax, visitedKeysMax } from "../../wire/state-limits.ts";
 import { lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
-import type { StandardSchema } from "../collection/schema.ts";
-import { unknownFieldsOf } from "../collection/stripped-fields.ts";
 import { roundedNumbersIn } from "../json-digits.ts";
-import { storedJsonOf } from "../json-values.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
-import { ReadOutputs } from "./read-outputs.ts";
 
-/** What the function has got of a record: only its key, its stored value, or the output of this schema. */
-export type SeenPart = "key" | "value" | StandardSchema;
+/** What the function has got of a record: only its key, its stored value, or the output of a schema. */
+export type SeenPart = "key" | "value" | "output";
 
 export interface SeenKey {
   /** Undefined if the function has seen only its own write. */
@@ -17,21 +13,16 @@ export interface SeenKey {
   /** The last value that the function has got. */
   value: Bytes | "forgotten" | undefined;
   hasSeenOutput: boolean;
-  /** The last buffered value of the key that is `value`, or is derived from it. */
-  written: Bytes | undefined;
 }
 
 /** The existing keys that the function of an attempt has got, so that its puts can be checked against them. */
 export class SeenKeys {
-  outputs = new ReadOutputs();
+  /** The fields that `modify` has read, although their schemas do not know them. It may move them to other keys. */
+  readonly unknownFields = new Set<string>();
   readonly #keys = new Map<string, SeenKey>();
   readonly #roundedNumbers = new Set<number>();
   /** The values that have not been searched for rounded numbers yet. */
   #unsearched: Bytes[] = [];
-  /** The fields that the function has got, although their schemas do not know them. */
-  readonly #fields = new Set<string>();
-  /** The values that have not been searched for such fields yet. */
-  #unlisted: [Bytes, StandardSchema][] = [];
   #valueBytes = 0;
 
   find(key: Bytes): SeenKey | undefined {
@@ -46,12 +37,7 @@ export class SeenKeys {
     if (seenPart === "key") return;
     if (this.#valueBytes > readBytesMax) this.#forgetValues();
     seen.value = record.value;
-    seen.written = record.value;
-    if (seenPart !== "value") {
-      seen.hasSeenOutput = true;
-      this.#unlisted.push([record.value, seenPart]);
-      this.outputs.add({ key: record.key, schema: seenPart, value: record.value });
-    }
+    seen.hasSeenOutput ||= seenPart === "output";
     this.#valueBytes += record.value.length;
     this.#unsearched.push(record.value);
   }
@@ -62,34 +48,20 @@ export class SeenKeys {
   }
 
   /** After a rename, what the function has got from `from` is what it knows of `to`. */
-  move(from: Bytes, to: Bytes, moved: Bytes): void {
+  move(from: Bytes, to: Bytes): void {
     const [source, target] = [this.#entryOf(from), this.#entryOf(to)];
     if (source.value === undefined) return;
-    this.outputs.addRename(to);
     target.value = source.value;
-    target.hasSeenOutput = source.hasSeenOutput;
-    target.written = source.written && equalBytes(source.written, moved) ? moved : undefined;
+    target.hasSeenOutput ||= source.hasSeenOutput;
     source.value = undefined;
     source.hasSeenOutput = false;
-  }
-
-  /**
-   * Whether the function has got this field from a schema that does not know it. A value without a schema does not count,
-   * because it may be of any kind, such as a form with a password.
-   */
-  hasField(field: string): boolean {
-    for (const [value, schema] of this.#unlisted.splice(0)) {
-      const json = storedJsonOf(value);
-      if (json !== undefined) for (const each of unknownFieldsOf(schema, json)) this.#fields.add(each);
-    }
-    return this.#fields.has(field);
   }
 
   #entryOf(key: Bytes): SeenKey {
     const name = keyAsMapKey(key);
     let seen = this.#keys.get(name);
     if (seen === undefined) {
-      seen = { storedLifetime: undefined, value: undefined, hasSeenOutput: false, written: undefined };
+      seen = { storedLifetime: undefined, value: undefined, hasSeenOutput: false };
       this.#keys.set(name, seen);
     }
     return seen;
@@ -104,13 +76,9 @@ export class SeenKeys {
 
   /** Bounds the memory of a transaction that reads very much. */
   #forgetValues(): void {
-    for (const seen of this.#keys.values()) {
-      seen.value &&= "forgotten";
-      seen.written = undefined;
-    }
+    for (const seen of this.#keys.values()) seen.value &&= "forgotten";
     this.#unsearched = [];
-    this.#unlisted = [];
-    this.outputs = new ReadOutputs();
+    this.unknownFields.clear();
     this.#valueBytes = 0;
   }
 }

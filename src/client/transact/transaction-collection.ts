@@ -38,7 +38,7 @@ export class TransactionCollection<Value = unknown, Input = Value> {
       attempt,
       prefix,
       (key) => keyOf(keyTextOf(key)),
-      codec.schema ?? "value",
+      codec.hasSchema ? "output" : "value",
     );
     this.#codec = codec;
   }
@@ -96,17 +96,17 @@ export class TransactionCollection<Value = unknown, Input = Value> {
     options: ModifiedLifetime = {},
   ): Promise<CollectionEntry<Value> | undefined> {
     const own = keyTextOf(key);
-    const nextJson = this.#codec.onJson<undefined>("modify", own, next, (json) => ({
-      roundedNumbers: this.#keys.roundedNumbersFor(json),
-      hasReadField: (field) => this.#keys.attempt.seen.hasField(field),
-    }));
+    const nextJson = this.#codec.onJson<undefined>("modify", own, next, {
+      unknownFields: this.#keys.attempt.seen.unknownFields,
+      roundedNumbersFor: (json) => this.#keys.roundedNumbersFor(json),
+    });
     const record = await this.#keys.modify(own, nextJson, options);
     return record && this.#codec.entry("modify", record);
   }
 
   /**
-   * Sets the value of a key. After a read of the key, it changes only what the function has changed. It throws TypeError
-   * where that could lose data, as with a transform that would run twice, or with a TTL or a lease that it would drop.
+   * Creates a key or replaces its whole value. With a schema, it needs the option `replace` if the transaction has read the
+   * key's value through a schema. It also throws TypeError if it would drop a TTL or a lease that was read.
    */
   put(key: CollectionKey, value: Input, options: GivenLifetime & ReplaceOption = {}): void {
     const [own, json] = [keyTextOf(key), jsonOf(value)];

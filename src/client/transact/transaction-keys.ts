@@ -20,7 +20,7 @@ import {
 } from "../arguments/modified-lifetime.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { CounterOptions } from "../call-options.ts";
-import type { PriorRead, ReplaceOption } from "../collection/collection-codec.ts";
+import { missingReplace, type PriorRead, type ReplaceOption } from "../collection/collection-codec.ts";
 import { mayHaveLongNumber } from "../json-digits.ts";
 import { storedJsonOf } from "../json-values.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
@@ -129,9 +129,7 @@ export class TransactionKeys<Key = GivenBytes> {
   put(key: Key, value: GivenBytes, options: GivenLifetime): void {
     this.attempt.checkOpen("put");
     checkOptions("put", options, optionsOf.lifetime);
-    const whole = this.wholeKey(key);
-    this.attempt.seen.outputs.checkUntypedPut(whole);
-    this.#put(whole, value, options);
+    this.#put(this.wholeKey(key), value, options);
   }
 
   /** `encode` returns the text to store for `json`. */
@@ -144,28 +142,18 @@ export class TransactionKeys<Key = GivenBytes> {
     this.attempt.checkOpen("put");
     checkOptions("put", options, optionsOf.transactJsonPut);
     const whole = this.wholeKey(key);
-    const { seen, buffer } = this.attempt;
-    const read = seen.find(whole);
-    const { value, hasSeenOutput } = read ?? {};
+    const { value, hasSeenOutput } = this.attempt.seen.find(whole) ?? {};
+    if (hasSeenOutput && this.#seenPart === "output" && options?.replace !== true)
+      throw missingReplace(fromUtf8(whole));
     if (value === "forgotten")
       throw new TypeError(
         `Cannot put ${shown(fromUtf8(whole))}: the transaction has read too much since it read this key; use modify`,
       );
-    const [stored, roundedNumbers] = [storedJsonOf(value), this.roundedNumbersFor(json)];
-    // After a deletion or a replacement, a merge could bring back fields that the function meant to erase.
-    const write = read && buffer.find(whole);
-    const isAsRead = write === undefined || (write.value !== undefined && write.value === read!.written);
-    const replace = options.replace === true;
-    let isMerged = false;
-    const onMerge = (): void => {
-      isMerged = true;
-    };
-    const text = encode({ stored, hasSeenOutput, mayMerge: isAsRead, onMerge, replace, roundedNumbers });
-    if (replace) seen.outputs.checkReplace(whole);
-    else if (typeof this.#seenPart === "string") seen.outputs.checkUntypedPut(whole);
-    else seen.outputs.checkPut(whole, this.#seenPart, { json, text, stored, isMerged });
-    this.#put(whole, text, options);
-    if (read !== undefined && isAsRead && !replace) read.written = buffer.find(whole)!.value;
+    this.#put(
+      whole,
+      encode({ stored: storedJsonOf(value), roundedNumbers: this.roundedNumbersFor(json) }),
+      options,
+    );
   }
 
   /** Returns the numbers that this attempt has read without all their digits, if `json` may have one of them. */
@@ -184,7 +172,6 @@ export class TransactionKeys<Key = GivenBytes> {
       if (given === undefined) return record && this.copyOf(record);
       attempt.checkOpen("modify");
       const value = valueBytes(given);
-      attempt.seen.outputs.checkModify(whole, value);
       attempt.buffer.put(whole, value, nextLifetime(attempt.lifetimeOf(whole)));
       return this.copyOf(this.#see(bufferedRecord({ key: whole, value })!));
     });
@@ -217,10 +204,9 @@ export class TransactionKeys<Key = GivenBytes> {
       if (equalBytes(source, target)) return true;
       const [write, kept] = [buffer.find(source), lifetimeOf(stored.get(keyAsMapKey(source)) ?? {})];
       const lifetime = nextLifetime(write === undefined ? kept : lifetimeAfterAll(write, kept));
-      if (replaced !== undefined) seen.outputs.checkDelete(target);
       buffer.delete(source);
       buffer.put(target, moved.value, lifetime);
-      seen.move(source, target, moved.value);
+      seen.move(source, target);
       return true;
     });
   }
@@ -228,17 +214,13 @@ export class TransactionKeys<Key = GivenBytes> {
   delete(key: Key, options: unknown): void {
     this.attempt.checkOpen("delete");
     checkOptions("delete", options, optionsOf.none);
-    const whole = this.wholeKey(key);
-    this.attempt.seen.outputs.checkDelete(whole);
-    this.attempt.buffer.delete(whole);
+    this.attempt.buffer.delete(this.wholeKey(key));
   }
 
   deleteRange(range: GivenRange, options: unknown): void {
     this.attempt.checkOpen("delete the range");
     checkOptions("delete the range", options, optionsOf.none);
-    const whole = this.#wholeRange(rangeToDelete(range));
-    this.attempt.seen.outputs.checkDeleteRange(whole);
-    this.attempt.buffer.deleteRange(whole);
+    this.attempt.buffer.deleteRange(this.#wholeRange(rangeToDelete(range)));
   }
 
   /** Returns the record without the prefix, in bytes that the application may change. */

@@ -23,7 +23,9 @@ test(
     ]);
     expect(await flags.putIfAbsent("a", { percent: 2 })).toBe(false);
     for (const isWritten of [true, false])
-      expect(await flags.putIfRevision("a", { percent: 3 }, revision, { ttlMs: "none" })).toBe(isWritten);
+      expect(await flags.putIfRevision("a", { percent: 3 }, revision, { ttlMs: "none", replace: true })).toBe(
+        isWritten,
+      );
     expect(await flags.get("a", { revision })).toEqual({ percent: 1 });
     await flags.putIfAbsent("b", { percent: 2 });
     expect([

@@ -81,10 +81,10 @@ test(
   onStage(async ({ client }) => {
     const numbers = client.collection("", z.number());
     const revision = await numbers.put("a", 1, { ttlMs: minute });
-    expect((await errorOf(numbers.putIfRevision("a", 2, revision))).message).toContain(
+    expect((await errorOf(numbers.putIfRevision("a", 2, revision, { replace: true }))).message).toContain(
       "remove the key's TTL",
     );
-    expect(await numbers.putIfRevision("a", 2, revision, { ttlMs: "keep" })).toBe(true);
+    expect(await numbers.putIfRevision("a", 2, revision, { replace: true, ttlMs: "keep" })).toBe(true);
     expect(await lifetimeOf(client, "a")).toBe("1");
   }),
 );

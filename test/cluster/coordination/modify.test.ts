@@ -14,7 +14,7 @@ test(
       if (account.balance < 0) return;
       return account;
     };
-    const value = '{"balance":100}';
+    const value = '{"balance":100,"currency":"EUR"}';
     expect([
       await accounts.modify("ada", withdraw),
       await client.modify("accounts/ada", () => {}),

@@ -26,7 +26,7 @@ test(
     const revision = await all.put(["a", 10], 1);
     expect(await client.get("app/n/x~1y/a/~b10")).toBe("1");
     expect(await all.getEntry(["a", 10n])).toEqual({ key: "a/~b10", value: 1, revision });
-    expect(await all.putIfRevision(["a", 10], 2, revision)).toBe(true);
+    expect(await all.putIfRevision(["a", 10], 2, revision, { replace: true })).toBe(true);
     expect(await all.putIfAbsent(["a", 9], 3)).toBe(true);
     expect(await all.modify(["a", 9], (n) => n! + 1)).toMatchObject({ key: "a/~a9", value: 4 });
     await all.register(["a", -1], 5);

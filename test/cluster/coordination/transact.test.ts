@@ -31,7 +31,7 @@ describe("what a transaction does", () => {
       const order = async (tx) => {
         const item = await tx.collection(stock).getEntry("apple");
         expect(item).toEqual({ key: "apple", value: { count: 5 }, revision: before });
-        tx.collection(stock).put("apple", { count: item.value.count - 3 });
+        tx.collection(stock).put("apple", { count: item.value.count - 3 }, { replace: true });
         tx.collection(orders).put("7", { count: 3 });
         expect(await tx.collection(orders).count()).toBe(1);
         expect(await tx.getJson("stock/apple")).toEqual({ count: 2 });

@@ -5,7 +5,7 @@ import { repetitions } from "../../support/repetitions.ts";
 import { eachSeedLater } from "../../support/seed.ts";
 import { onStage } from "./stage.ts";
 
-/** Each part is a schema, a function that draws its JSON text, and whether its output can be written back. */
+/** Each part is a schema, a function that draws its JSON text, and whether a put accepts it. */
 function drawPart(prng, depth) {
   const digits = (count) => Array.from({ length: count }, (_, at) => prng.int(at === 0 ? 1 : 0, 9)).join("");
   const number = () =>
@@ -32,13 +32,13 @@ function drawPart(prng, depth) {
     [z.coerce.number(), () => `"${digits(19)}"`, false],
     [z.coerce.date(), () => '"2020-01-01T00:00:00.123456+02:00"', false],
     ...[
-      [z.number(), number],
-      [z.unknown(), anything],
-    ].map(([unused, draw]) => [
+      ["unused", z.number(), number],
+      ["untyped", z.unknown(), anything],
+    ].map(([name, schema, draw]) => [
       z
-        .object({ on: z.boolean(), unused: unused.optional() })
-        .transform(({ on, unused }) => ({ on, used: on ? unused : 0 })),
-      () => `{"on":false,"unused":${draw()}}`,
+        .object({ on: z.boolean(), [name]: schema.optional() })
+        .transform((all) => ({ on: all.on, used: all.on ? all[name] : 0 })),
+      () => `{"on":false,"${name}":${draw()}}`,
       false,
     ]),
   ];
@@ -68,9 +68,9 @@ function drawObject(prng, depth, drawNewer, more = {}) {
     ...(hasNewer ? [`"newer":${drawNewer()}`] : []),
   ];
   return [
-    isRenamed ? object.transform(({ a, ...rest }) => ({ renamed: a, ...rest })) : object,
+    isRenamed ? object.transform(({ a, ...rest }) => ({ ...rest, renamed: a })) : object,
     () => `{${fields().join()}}`,
-    !isRenamed && (isLoose || !hasNewer) && parts.every(([, part]) => part[2]),
+    !isRenamed && parts.every(([, part]) => part[2]),
     isLoose,
   ];
 }
@@ -85,8 +85,6 @@ const passingStored = {
   modify: (_, keys, next) => keys.modify("a", next),
   update: (_, keys, next) => keys.update("a", next),
   "tx.modify": (client, keys, next) => client.transact((tx) => tx.collection(keys).modify("a", next)),
-  "tx.getJson and put": (client, keys, next, options) =>
-    client.transact(async (tx) => tx.collection(keys).put("a", next(await tx.getJson("k/a")), options)),
 };
 const passingOutput = {
   "tx.get and put": (client, keys, next, options) =>
@@ -103,14 +101,18 @@ const passingOutput = {
     await keys.putIfRevision("a", next(value), revision, options);
   },
 };
-const putJson = (client, _, next, options) =>
-  client.transact(async (tx) => tx.putJson("k/a", next(await tx.getJson("k/a")), options));
+const withoutSchema = {
+  "tx.getJson and put": (client, keys, next, options) =>
+    client.transact(async (tx) => tx.collection(keys).put("a", next(await tx.getJson("k/a")), options)),
+  putJson: (client, _, next, options) =>
+    client.transact(async (tx) => tx.putJson("k/a", next(await tx.getJson("k/a")), options)),
+};
 
-test("a change of one field changes nothing else, and is refused only if the schema's output cannot be written back", async () => {
+test("a change of one field changes nothing else, unless it is a put after a read through a schema", async () => {
   const outcomes = { written: 0, refused: 0 };
   await eachSeedLater(repetitions(300, 5000), (prng) =>
     onStage(async ({ client }) => {
-      const [schema, draw, isSafe, isLoose] = drawObject(prng, 2, () => "12345678901234567890", {
+      const [schema, draw, , isLoose] = drawObject(prng, 2, () => "12345678901234567890", {
         visits: [z.number(), () => "1", true],
       });
       const [stored, hasTtl] = [draw(), prng.chance(1, 2)];
@@ -118,7 +120,7 @@ test("a change of one field changes nothing else, and is refused only if the sch
         for (const [name, write] of Object.entries({
           ...passingStored,
           ...passingOutput,
-          ...(!hasSchema && { putJson }),
+          ...(!hasSchema && withoutSchema),
         })) {
           await client.put("k/a", stored, hasTtl ? { ttlMs: 3_600_000 } : {});
           const before = await client.getRecord("k/a");
@@ -136,9 +138,8 @@ test("a change of one field changes nothing else, and is refused only if the sch
           const after = await client.getRecord("k/a");
           const what = `${name} of ${stored}: ${error}`;
           outcomes[error ? "refused" : "written"]++;
+          expect(error?.name, what).toBe(hasSchema && name in passingOutput ? "TypeError" : undefined);
           if (error) {
-            expect(hasSchema && !isSafe && name in passingOutput, what).toBe(true);
-            expect(error instanceof TypeError || error.code === "NotValid", what).toBe(true);
             expect(after.modified, what).toBe(before.modified);
           } else {
             expect(exactly(after.valueText), what).toEqual({ ...exactly(stored), visits: { digits: "2" } });
@@ -151,13 +152,22 @@ test("a change of one field changes nothing else, and is refused only if the sch
     expect(Math.min(outcomes.written, outcomes.refused)).toBeGreaterThan(200);
 });
 
-test("a put of a new key stores each field that the schema declares", () =>
+test("a put of a new key stores each field that the schema declares, or is refused for a conversion", () =>
   eachSeedLater(repetitions(300, 5000), (prng) =>
     onStage(async ({ client }) => {
-      const [schema, draw] = drawObject(prng, 2, () => "1");
+      const [schema, draw, isSafe] = drawObject(prng, 2, () => "1");
       const text = draw();
-      const declared = (json) => JSON.parse(json, (name, value) => (name === "newer" ? undefined : value));
-      await client.collection("k/", schema).put("a", JSON.parse(text));
-      expect(declared(await client.get("k/a")), text).toEqual(declared(text));
+      // A field that accepts anything, and that the output lacks, behaves as an unknown one.
+      const declared = (json) =>
+        JSON.parse(json, (name, value) => (["newer", "added", "untyped"].includes(name) ? undefined : value));
+      const error = await client
+        .collection("k/", schema)
+        .put("a", JSON.parse(text))
+        .then(
+          () => undefined,
+          (error) => error,
+        );
+      if (error) expect([error.name, isSafe, await client.count()], text).toEqual(["TypeError", false, 0]);
+      else expect(declared(await client.get("k/a")), text).toEqual(declared(text));
     })(),
   ));

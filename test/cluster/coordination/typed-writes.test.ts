@@ -24,143 +24,104 @@ const writeBacks = {
   },
 };
 
-for (const [name, writeBack] of Object.entries(writeBacks)) {
+for (const [name, writeBack] of Object.entries(writeBacks))
   test(
-    `after ${name}, a put that would apply a transform again needs replace`,
+    `after ${name}, a put through a schema needs replace, whatever the value is`,
     onStage(async ({ client }) => {
-      const items = client.collection("items/", Item);
-      for (const [stored, cause] of [
-        ['{"price":2500,"stock":9}', "transforms a second time"],
-        ['{"price":2500,"stock":9,"supplier":"north"}', "transforms a second time"],
-      ]) {
-        await client.put("items/a", stored);
-        const error = await errorOf(writeBack(client, items, sell));
-        expect([error.name, await client.get("items/a")]).toEqual(["TypeError", stored]);
-        expect(error.message).toMatch(new RegExp(`"items/a".*${cause}.*modify.*{replace: true}`));
-        await writeBack(client, items, () => ({ price: 1, stock: 2, supplier: "south" }), { replace: true });
-        expect(await client.get("items/a")).toBe('{"price":1,"stock":2}');
-      }
+      const Stock = z.object({ stock: z.number() });
+      for (const stored of ['{"stock":9}', '{"stock":9,"supplier":"north"}'])
+        for (const storeAsGiven of [false, true]) {
+          const items = client.collection("items/", Stock, { storeAsGiven });
+          await client.put("items/a", stored);
+          const error = await errorOf(writeBack(client, items, sell));
+          expect([error.name, await client.get("items/a")]).toEqual(["TypeError", stored]);
+          expect(error.message).toMatch(/"items\/a".*modify\(key, \(stored\) => .*{replace: true}/);
+          await writeBack(client, items, sell, { replace: true });
+          expect(await client.get("items/a")).toBe('{"stock":8}');
+        }
     }),
   );
 
-  test(
-    `after ${name}, a put changes only what the program has changed`,
-    onStage(async ({ client }) => {
-      const cases = [
-        [z.coerce.date(), '"2027-01-01T00:00:00Z"'],
-        [z.array(z.coerce.date()), '["2027-01-01T00:00:00.123456+02:00"]'],
-        [
-          z
-            .string()
-            .nullish()
-            .transform((text) => text ?? ""),
-          "null",
-        ],
-        [z.url({ normalize: true }), '"https://a.org"'],
-        [z.coerce.string(), "1234567890123456789"],
-        [z.object({ city: z.string() }), '{"newer":{"id":1234567890123456789},"city":"x"}'],
-      ];
-      for (const [x, text] of cases) {
-        await client.put("items/a", `{"x":${text},"stock":9,"gone":1}`);
-        const items = client.collection(
-          "items/",
-          z.object({ stock: z.number(), gone: z.number().optional(), x }),
-        );
-        await writeBack(client, items, ({ gone: _, ...item }) => ({ ...sell(item), password: "p" }));
-        expect(await client.get("items/a")).toBe(`{"x":${text},"stock":8}`);
-      }
-    }),
-  );
-
-  test(
-    `after ${name}, a put is refused where a merge could lose or misplace a stored field`,
-    onStage(async ({ client }) => {
-      const Home = z.object({ city: z.string(), since: z.coerce.date().optional() });
-      const Card = z.discriminatedUnion("t", [
-        z.object({ t: z.literal("a") }),
-        z.object({ t: z.literal("b"), pin: z.number().optional() }),
-      ]);
-      const schema = z.object({ list: z.array(Home), from: Home, to: Home, card: Card }).partial();
-      const append = ({ list }) => ({ list: [...list, { city: "y" }] });
-      const cases = [
-        [{ list: [{ city: "x", newer: 1 }] }, append, /"newer".*array that has changed/],
-        [{ list: [{ city: "x", since: "2027-01-01T00:00:00Z" }] }, append, /"since".*array that has changed/],
-        [
-          { from: { city: "x", newer: 1 }, to: { city: "y" } },
-          ({ from, to }) => ({ from: to, to: from }),
-          /has moved/,
-        ],
-        [{ from: { city: "x", newer: 1 } }, ({ from }) => ({ list: [from] }), /has moved/],
-        [{ card: { t: "a", pin: 1 } }, () => ({ card: { t: "b" } }), /read differently/],
-      ];
-      for (const [stored, next, cause] of cases) {
-        await client.putJson("items/a", stored);
-        expect((await errorOf(writeBack(client, client.collection("items/", schema), next))).message).toMatch(
-          cause,
-        );
-        expect(await client.getJson("items/a")).toEqual(stored);
-      }
-    }),
-  );
-
-  test(
-    `after ${name}, a put passes if the schema only adds defaults, normalizes, or changes the shape`,
-    onStage(async ({ client }) => {
-      const cases = [
-        [{ tag: z.string().default("new") }, {}, sell, { tag: "new" }],
-        [{ id: z.string().default(() => crypto.randomUUID()) }, {}, sell, { id: expect.any(String) }],
-        [
-          { at: z.coerce.date() },
-          { at: "2027-01-01T00:00:00.000Z" },
-          sell,
-          { at: "2027-01-01T00:00:00.000Z" },
-        ],
-        [{ name: z.string().trim() }, { name: " ada " }, sell, { name: "ada" }],
-        [
-          { tags: z.string().transform((text) => text.split(",")) },
-          { tags: "a,b" },
-          (item) => ({ ...sell(item), tags: item.tags.join() }),
-          { tags: "a,b" },
-        ],
-      ];
-      for (const [shape, stored, next, expected] of cases) {
-        await client.putJson("items/a", { stock: 9, ...stored });
-        await writeBack(client, client.collection("items/", z.object({ stock: z.number(), ...shape })), next);
-        expect(await client.getJson("items/a")).toEqual({ stock: 8, ...expected });
-      }
-    }),
-  );
-}
+const Account = z.object({ balance: z.number() });
 
 test(
-  "a put is not checked against an invalid value, a stale revision, or a value that was read as it is stored",
+  "a put needs replace only where its transaction has got a value of that key through a schema",
   onStage(async ({ client }) => {
-    const items = client.collection("items/", Item);
-    for (const invalid of ["no JSON", '{"price":"1"}']) {
-      const revision = await client.put("items/a", invalid);
-      expect(await items.putIfRevision("a", { price: 100, stock: 1 }, revision)).toBe(true);
-      expect(await items.putIfRevision("a", { price: 100, stock: 1 }, revision)).toBe(false);
-      await client.put("items/a", invalid);
-      await client.transact(async (tx) => {
-        await errorOf(tx.collection(items).get("a"));
-        tx.collection(items).put("a", { price: 100, stock: 1 });
+    const [accounts, untyped] = [client.collection("a/", Account), client.collection("a/")];
+    const value = { balance: 1 };
+    const rows = [
+      [true, (view) => view.getMany(["ada"]), "ada"],
+      [true, (view) => view.modify("ada", () => undefined), "ada"],
+      [true, (view) => view.modify("new", () => value), "new"],
+      [true, (view) => errorOf(view.get("invalid")), "invalid"],
+      [true, (view) => [view.put("new", value), view.get("new")][1], "new"],
+      [true, (view) => view.get("ada").then(() => view.delete("ada")), "ada"],
+      [true, (view) => view.get("ada").then(() => view.rename("ada", "new")), "new"],
+      [true, (view, tx) => view.get("ada").then(() => tx.get("a/ada")), "ada"],
+      [true, (_, tx) => tx.collection(client.collection("a/", z.unknown())).get("ada"), "ada"],
+      [false, () => {}, "ada"],
+      [false, (view) => view.put("ada", value), "ada"],
+      [false, (view) => view.get("new"), "new"],
+      [false, (view) => view.count(), "ada"],
+      [false, (view) => view.get("ada").then(() => view.delete("ada")), "new"],
+      [false, (view) => view.get("ada").then(() => view.rename("ada", "new")), "ada"],
+      [false, (_, tx) => tx.getJson("a/ada"), "ada"],
+      [false, (_, tx) => tx.collection(untyped).get("ada"), "ada"],
+    ];
+    for (const [needsReplace, read, key] of rows) {
+      await accounts.deleteRange({ prefix: "" });
+      await client.put("a/ada", '{"balance":5,"newer":1}');
+      await client.put("a/invalid", "no JSON");
+      const call = client.transact(async (tx) => {
+        await read(tx.collection(accounts), tx);
+        tx.collection(accounts).put(key, value);
       });
+      if (needsReplace) expect((await errorOf(call)).message, `${read}`).toContain("{replace: true}");
+      else expect(await call.then(() => client.getJson(`a/${key}`)), `${read}`).toEqual(value);
     }
-    await client.put("items/a", '{"price":2500,"stock":9,"supplier":"north"}');
-    await client.transact(async (tx) => tx.collection(items).put("a", sell(await tx.getJson("items/a"))));
-    expect(await client.get("items/a")).toBe('{"price":2500,"stock":8,"supplier":"north"}');
+    await client.transact(async (tx) => {
+      await tx.collection(accounts).get("ada");
+      tx.collection(untyped).put("ada", 1);
+      tx.putJson("a/ada", 2);
+    });
+    expect(await untyped.putIfRevision("ada", 3, (await untyped.getEntry("ada")).revision)).toBe(true);
+    expect(await accounts.putIfRevision("new", value, 0)).toBe(true);
   }),
 );
 
 test(
-  "a transaction that reads its own put cannot write that output back either",
+  "a transfer works also if it swaps the balances, and each account keeps its unknown fields",
   onStage(async ({ client }) => {
-    const items = client.collection("items/", Item);
-    const twice = client.transact(async (tx) => {
-      tx.collection(items).put("a", { price: 2500, stock: 9 });
-      tx.collection(items).put("a", sell(await tx.collection(items).get("a")));
+    const accounts = client.collection("a/", Account);
+    await client.putJson("a/ada", { balance: 100, token: "of ada" });
+    await client.putJson("a/bob", { balance: 50 });
+    await client.transact(async (tx) => {
+      for (const [key, by] of Object.entries({ ada: -50, bob: 50 }))
+        await tx.collection(accounts).modify(key, (old) => ({ ...old, balance: old.balance + by }));
     });
-    expect((await errorOf(twice)).message).toContain("transforms a second time");
+    expect(await client.collection("a/").getMany(["ada", "bob"])).toEqual([
+      { balance: 50, token: "of ada" },
+      { balance: 100 },
+    ]);
+  }),
+);
+
+test(
+  "a refusal names the field and the remedy, and storeAsGiven stores exactly what is given",
+  onStage(async ({ client }) => {
+    const value = { price: 2500, stock: 9, password: "p" };
+    expect((await errorOf(client.collection("items/", Item).put("a", value))).message).toBe(
+      'Cannot put "items/a": the schema would convert or refuse its own output for "price"; convert the value before the ' +
+        "write or, if the conversion is meant for reads, give the collection {storeAsGiven: true}",
+    );
+    const schema = Item.extend({ tag: z.string().default("new") });
+    const items = client.namespace("shop/").collection("items/", schema, { storeAsGiven: true });
+    await items.put("a", value);
+    await items.modify("a", (item) => ({ ...item, password: "q" }));
+    expect(await client.getJson("shop/items/a")).toEqual({ ...value, password: "q" });
+    expect(await items.get("a")).toEqual({ price: 25, stock: 9, tag: "new" });
+    expect((await errorOf(items.put("a", {}))).code).toBe("NotValid");
+    expect(() => client.collection("a/", Item, { storeAsGivn: true })).toThrow("did you mean storeAsGiven?");
   }),
 );
 
@@ -262,59 +223,89 @@ test(
   }),
 );
 
-class Hidden {
-  readonly #nick;
-  constructor(nick) {
-    this.#nick = nick;
-  }
-  get nick() {
-    return this.#nick;
-  }
-}
-let ticks = 0;
-const optional = z.object({ nick: z.string().optional() });
-
-test.each([
-  ["renames it", optional.transform(({ nick }) => ({ alias: nick }))],
-  [
-    "renames it, with a default of the same value",
-    optional.transform(({ nick }) => ({ alias: nick ?? "ada" })),
-  ],
-  ["renames it, beside a clock", optional.transform(({ nick }) => ({ alias: nick, at: ticks++ >> 2 }))],
-  ["salts it", optional.transform(({ nick }) => ({ hash: nick && nick + ticks++ }))],
-  ["keeps it in a private field", optional.transform(({ nick }) => new Hidden(nick))],
-  ["keeps it in a function", optional.transform(({ nick }) => ({ greet: () => nick }))],
-  ["keeps it in a Map", optional.transform(({ nick }) => new Map([[1n, nick]]))],
-  ["returns only it", optional.transform(({ nick }) => nick)],
-  [
-    "strips its input in place",
-    { "~standard": { version: 1, validate: (value) => delete value.password && { value } } },
-  ],
-])("a put keeps a field and drops the password if the schema %s", (_, schema) =>
+test(
+  "a put drops the password if the schema strips its input in place",
   onStage(async ({ client }) => {
-    for (let round = 0; round < 4; round++) {
-      await client.collection("a/", schema).put("1", { password: "p", nick: "ada" });
-      expect(await client.get("a/1")).toBe('{"nick":"ada"}');
+    const validate = (value) => delete value.user.password && { value: { ...value } };
+    await client
+      .collection("a/", { "~standard": { version: 1, validate } })
+      .put("1", { user: { password: "p", nick: "ada" } });
+    expect(await client.get("a/1")).toBe('{"user":{"nick":"ada"}}');
+  }),
+);
+
+/** Has nothing but `validate`, and counts its calls. */
+function counted(schema) {
+  const validate = (value) => ++wrapper.count && schema["~standard"].validate(value);
+  const wrapper = { count: 0, "~standard": { version: 1, validate } };
+  return wrapper;
+}
+
+test(
+  "a value that equals its output is validated once, and the number of items adds no validations",
+  onStage(async ({ client }) => {
+    const countFor = async (schema, value) => {
+      const wrapper = counted(schema);
+      await client.collection("a/", wrapper).put("1", value);
+      return wrapper.count;
+    };
+    expect(
+      await countFor(z.object({ at: z.coerce.date(), tags: z.array(z.string()) }), {
+        at: new Date(),
+        tags: ["a"],
+      }),
+    ).toBe(1);
+
+    let conversions = 0;
+    class CountingMap extends Map {
+      [Symbol.iterator]() {
+        conversions++;
+        return this.entries();
+      }
     }
-  })(),
+    const Job = z.object({ id: z.string().default(() => crypto.randomUUID()), name: z.string().trim() });
+    const Jobs = z.record(z.string(), Job).transform((jobs) => new CountingMap(Object.entries(jobs)));
+    const costOf = async (length) => {
+      conversions = 0;
+      const jobs = Array.from({ length }, (_, at) => [`job ${at}`, { name: " a ", password: "p" }]);
+      return [await countFor(Jobs, Object.fromEntries(jobs)), conversions];
+    };
+    expect(await costOf(2000)).toEqual(await costOf(2));
+    expect(await client.getJson("a/1")).toMatchObject({ "job 1": { name: " a ", id: expect.any(String) } });
+  }),
 );
 
 test(
-  "a put of many renamed fields validates a bounded number of times",
+  "a schema that adds over 1000 different fields is refused at once",
   onStage(async ({ client }) => {
-    let count = 0;
-    const names = z.record(z.string(), z.number()).transform((all) => {
-      count++;
-      return Object.keys(all);
-    });
-    const value = { names: Object.fromEntries(Array.from({ length: 5000 }, (_, at) => [`name ${at}`, at])) };
-    await client.collection("a/", z.object({ names })).put("1", { password: "p", ...value });
-    expect(await client.getJson("a/1")).toEqual(value);
-    expect(count).toBeLessThan(200);
+    const fields = Object.fromEntries(Array.from({ length: 1001 }, (_, at) => [`field ${at}`, at]));
+    const schema = counted(z.object({}).transform(() => fields));
+    expect((await errorOf(client.collection("a/", schema).put("1", {}))).message).toContain(
+      "over 1000 fields",
+    );
+    expect(schema.count).toBe(1);
   }),
 );
 
 const [id, neighbour] = ["1234567890123456789", "1234567890123456790"];
+
+test(
+  "long numbers keep their digits while a field is stripped and a default is filled in",
+  onStage(async ({ client }) => {
+    const users = client.collection(
+      "u/",
+      z.array(z.object({ id: z.number(), role: z.string().default("user") })),
+    );
+    await users.put(
+      "a",
+      [id, neighbour].map((digits) => ({ id: JSON.rawJSON(digits), password: "p" })),
+    );
+    expect(await client.get("u/a")).toBe(`[{"id":${id},"role":"user"},{"id":${neighbour},"role":"user"}]`);
+    await client.put("u/a", `[{"id":${id},"newer":${id}1}]`);
+    await users.modify("a", ([user]) => [{ ...user, password: "p" }]);
+    expect(await client.get("u/a")).toBe(`[{"id":${id},"newer":${id}1,"role":"user"}]`);
+  }),
+);
 
 test(
   "a number that has lost digits cannot move to another path or key, and other numbers can",
@@ -391,25 +382,6 @@ test(
   }),
 );
 
-test.each([
-  [z.object({ nick: z.string().optional(), name: z.string().optional() }), { nick: "al", name: "Alice" }],
-  [
-    z.object({ nick: z.string(), more: z.unknown().optional() }),
-    { nick: "al", more: { a: 1, b: [{ c: 2 }] } },
-  ],
-  [z.object({ nick: z.string(), more: z.array(z.any()).optional() }), { nick: "al", more: [{ a: 1 }] }],
-])("a declared field that no transform uses is stored, and no write-back drops it: %#", (shape, value) =>
-  onStage(async ({ client }) => {
-    const users = client.collection(
-      "a/",
-      shape.transform(({ nick }) => ({ nick })),
-    );
-    await users.put("a", { ...value, password: "p" });
-    await writeBacks.get(client, users, (user) => user);
-    expect(await client.getJson("a/a")).toEqual(value);
-  })(),
-);
-
 test(
   "each item of an array is stripped by its own variant of a union",
   onStage(async ({ client }) => {
@@ -425,56 +397,18 @@ test(
     await lists.put("a", [a, b]);
     await lists.modify("a", (list) => [b, ...list]);
     expect(await client.getJson("a/a")).toEqual([{ t: "b" }, a, { t: "b" }]);
-    await client.putJson("a/a", [a, b]);
-    expect((await errorOf(writeBacks.get(client, lists, (list) => list.reverse()))).message).toContain(
-      'field "token"',
-    );
   }),
 );
 
 test(
-  "a write-back may set a field that the schema reads with a loss, but may not leave it as it was read",
+  "tx.rename and modify move a value to another collection with its unknown fields",
   onStage(async ({ client }) => {
-    const users = client.collection(
-      "a/",
-      z.object({ roles: z.array(z.enum(["user", "guest"]).catch("guest")) }),
-    );
-    await client.putJson("a/a", { roles: ["admin", "user"] });
-    const reversing = writeBacks.get(client, users, ({ roles }) => ({ roles: roles.reverse() }));
-    expect((await errorOf(reversing)).message).toContain('change the stored field "roles"');
-    await writeBacks.get(client, users, () => ({ roles: ["user"] }));
-    expect(await client.getJson("a/a")).toEqual({ roles: ["user"] });
-  }),
-);
-
-test(
-  "a transaction cannot move an output that would lose data, and can move the stored value",
-  onStage(async ({ client }) => {
-    const [open, done] = [client.collection("open/", Item), client.collection("done/", Item)];
-    const move = (next, to = done, deletes = "after", options = {}) =>
-      client.transact(async (tx) => {
-        const item = await tx.collection(open).get("a");
-        if (deletes === "before") tx.collection(open).delete("a");
-        tx.collection(to).put("b", next(item), options);
-        if (deletes === "after") tx.collection(open).delete("a");
-      });
-    for (const stored of ['{"price":2500,"stock":9}', '{"price":0,"stock":9,"supplier":"north"}']) {
-      await client.put("open/a", stored);
-      for (const next of [(item) => item, sell])
-        for (const to of [open, done])
-          for (const deletes of ["before", "after"])
-            expect((await errorOf(move(next, to, deletes))).message).toContain("tx.rename(from, to)");
-      await move(() => ({ price: 700, stock: 9 }), done, "never");
-      await move(sell, done, "never", { replace: true });
-      await client.transact(async (tx) => {
-        await tx.rename("open/a", "done/b", { overwrite: true });
-        await tx.collection(done).modify("b", sell);
-      });
-      expect(await client.get("done/b")).toBe(stored.replace("9", "8"));
-    }
-    await client.put("open/a", '{"price":2500,"stock":9}');
-    await move((item) => item, client.collection("new/", z.object({ price: z.number(), stock: z.number() })));
-    expect(await client.get("new/b")).toBe('{"price":25,"stock":9}');
+    await client.put("open/a", '{"price":2500,"stock":9,"supplier":"north"}');
+    await client.transact(async (tx) => {
+      await tx.rename("open/a", "done/b");
+      await tx.collection(client.collection("done/", Item)).modify("b", sell);
+    });
+    expect(await client.get("done/b")).toBe('{"price":2500,"stock":8,"supplier":"north"}');
   }),
 );
 
@@ -492,62 +426,17 @@ test(
   }),
 );
 
-const Account = z.object({ balance: z.number() });
-
-test(
-  "a value that equals another key's output counts as moved only if that key goes, or if it would be merged",
-  onStage(async ({ client }) => {
-    const accounts = client.collection("a/", Account);
-    const [ada, bob] = ['{"balance":100,"old":1}', '{"balance":5}'];
-    const rows = [
-      [(view) => view.put("new", { balance: 100 }), [ada, bob, '{"balance":100}']],
-      [(view) => view.put("bob", { balance: 100 }), [ada, '{"balance":100}']],
-      [(view) => view.put("ada", { balance: 6 }), ['{"balance":6,"old":1}', bob]],
-      [(view) => view.put("ada", { balance: 5 })],
-      [(view) => [view.put("bob", { balance: 100 }), view.put("ada", { balance: 5 })]],
-      ...[
-        (view) => view.delete("ada"),
-        (view) => view.deleteRange({ prefix: "ad" }),
-        (view) => view.put("ada", { balance: 0 }, { replace: true }),
-      ].flatMap((remove) => [
-        [(view) => [remove(view), view.put("new", { balance: 100 })]],
-        [(view) => [view.put("new", { balance: 100 }), remove(view)]],
-      ]),
-      [(view) => [view.delete("ada"), view.put("ada", { balance: 1 })]],
-      [(view) => [1, 2].map((balance) => view.put("ada", { balance })), ['{"balance":2,"old":1}', bob]],
-      [
-        async (view) => (await view.rename("ada", "new")) && view.put("new", { balance: 7 }),
-        [bob, '{"balance":7,"old":1}'],
-      ],
-    ];
-    for (const [write, expected] of rows) {
-      await client.batch([
-        { type: "put", key: "a/ada", value: ada },
-        { type: "put", key: "a/bob", value: bob },
-        { type: "delete", key: "a/new" },
-      ]);
-      const call = client.transact(async (tx) => {
-        await tx.collection(accounts).getMany(["ada", "bob"]);
-        await write(tx.collection(accounts));
-      });
-      if (expected === undefined) expect(await errorOf(call), `${write}`).toBeInstanceOf(TypeError);
-      else await call;
-      expect((await client.scan().toArray()).map(({ valueText }) => valueText)).toEqual(
-        expected ?? [ada, bob],
-      );
-    }
-  }),
-);
-
 test(
   "modify stores an unknown field only with a value that it or its transaction has read",
   onStage(async ({ client }) => {
     const lists = client.collection("l/", z.object({ cards: z.array(z.object({ id: z.number() })) }));
     const card = { id: 1, note: "newer" };
     await client.putJson("l/todo", { cards: [card], password: "old" });
-    await lists.modify("todo", (list) => ({ ...list, password: "new" }));
-    const changing = lists.modify("todo", () => ({ cards: [{ ...card, note: "other" }] }));
-    expect((await errorOf(changing)).message).toMatch(/item of an array.*"note"/);
+    for (const [next, field] of [
+      [(list) => ({ ...list, password: "new" }), "password"],
+      [() => ({ cards: [{ ...card, note: "other" }] }), "cards.note"],
+    ])
+      expect((await errorOf(lists.modify("todo", next))).message).toContain(`output lacks: "${field}"`);
     const signups = client.collection("s/", z.object({ token: z.string() }));
     await signups.put("1", { token: "secret" });
     await client.transact(async (tx) => {
@@ -566,121 +455,16 @@ test(
   }),
 );
 
-const camel = (value) =>
-  Object.fromEntries(
-    Object.entries(value).map(([name, part]) => [
-      name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()),
-      part,
-    ]),
-  );
-const Admin = z.object({ id: z.number(), isAdmin: z.boolean().default(false) });
-
-test.each([
-  z.preprocess(camel, Admin),
-  z.preprocess(camel, Admin.extend({ isAdmin: z.boolean().catch(false) })),
-  z.preprocess((user) => ({ ...user, isAdmin: user.isAdmin ?? user.is_admin }), Admin),
-  z.preprocess(({ is_admin, ...user }) => ({ isAdmin: is_admin === true, ...user }), Admin),
-])("a field that a preprocess renames is written, and is never stored under both names: %#", (schema) =>
-  onStage(async ({ client }) => {
-    const users = client.collection("a/", schema);
-    const [before, after] = [true, false].map((is_admin) => ({ id: 1, is_admin }));
-    for (const write of [
-      () => users.put("a", after),
-      () => users.modify("a", () => after),
-      () => writeBacks.get(client, users, () => after),
-    ]) {
-      await client.putJson("a/a", before);
-      await write();
-      expect(await client.getJson("a/a")).toEqual(after);
-    }
-    await client.putJson("a/a", before);
-    for (const change of [{ isAdmin: false }, { id: 2 }]) {
-      const error = await errorOf(writeBacks.get(client, users, (user) => ({ ...user, ...change })));
-      expect([error.name, await client.getJson("a/a")]).toEqual(["TypeError", before]);
-    }
-  })(),
-);
-
-test(
-  "modify writes a field that the schema reads in the stored value, although it ignores it in the new one",
-  onStage(async ({ client }) => {
-    const schema = z.preprocess((user) => ({ id: user.id, isAdmin: user.isAdmin ?? user.is_admin }), Admin);
-    const after = { id: 1, isAdmin: false, is_admin: false };
-    await client.putJson("a/a", { id: 1, is_admin: true });
-    await client.collection("a/", schema).modify("a", () => after);
-    expect(await client.getJson("a/a")).toEqual(after);
-  }),
-);
-
-const Nick = z.object({ nick: z.string(), active: z.boolean().default(true) });
-
-test.each([
-  (value) => ({ ...value }),
-  (value) => structuredClone(value),
-  (value) => ({ ...value, nick: value.nick.trim() }),
-  (value) => JSON.parse(JSON.stringify(value)),
-  (value) =>
-    Object.fromEntries(
-      Object.entries(value).map(([name, part]) => [name, part === true || String(part).trim()]),
-    ),
-  camel,
-])("a field that a preprocess only copies is not stored: %#", (copy) =>
-  onStage(async ({ client }) => {
-    const body = { nick: "al", password: "p", owner: true };
-    const users = client.collection("a/", z.preprocess(copy, Nick));
-    await users.put("1", body);
-    expect(await client.getJson("a/1")).toEqual({ nick: "al" });
-
-    await client.putJson("a/1", { nick: "al", password: "old" });
-    await users.modify("1", () => ({ ...body, nick: "bo" }));
-    expect(await client.getJson("a/1")).toEqual({ nick: "bo", password: "old" });
-    await client.transact(async (tx) => {
-      const user = await tx.collection(users).get("1");
-      tx.collection(users).put("1", { ...user, nick: "cy" });
-    });
-    expect(await client.getJson("a/1")).toMatchObject({ nick: "cy", password: "old" });
-
-    const team = z.object({
-      scores: z.record(z.string(), z.number()),
-      users: z.array(z.preprocess(copy, Nick)),
-    });
-    await client.collection("t/", team).put("1", { scores: { al: 1 }, users: [body, body] });
-    expect(await client.getJson("t/1")).toEqual({
-      scores: { al: 1 },
-      users: [{ nick: "al" }, { nick: "al" }],
-    });
-
-    const strict = client.collection("a/", z.preprocess(copy, Nick.strict()));
-    expect((await errorOf(strict.put("1", body))).code).toBe("NotValid");
-  })(),
-);
-
-test.each([
-  z.record(z.string(), z.unknown()),
-  z.looseObject({}),
-  z.unknown().transform((value) => ({ ...value })),
-])(
-  "a hidden payload is stored whole, also if it has a name that the schema declares elsewhere: %#",
-  (payload) =>
-    onStage(async ({ client }) => {
-      const event = { id: "e", payload: { id: "charge", amount: 5 } };
-      await client
-        .collection(
-          "e/",
-          z.object({ id: z.string(), payload }).transform(({ id }) => id),
-        )
-        .put("1", event);
-      expect(await client.getJson("e/1")).toEqual(event);
-    })(),
-);
-
 test(
   "modify stores no field that another collection declares and hides",
   onStage(async ({ client }) => {
     const Login = z.object({ nick: z.string(), password: z.string() }).transform(({ nick }) => ({ nick }));
-    const [logins, form] = [client.collection("l/", Login), { nick: "al", password: "p" }];
+    const [logins, form] = [
+      client.collection("l/", Login, { storeAsGiven: true }),
+      { nick: "al", password: "p" },
+    ];
     await client.transact(async (tx) => {
-      await tx.collection(logins).modify("1", () => form);
+      for (let round = 0; round < 2; round++) await tx.collection(logins).modify("1", () => form);
       await tx.collection(client.collection("u/", z.object({ nick: z.string() }))).modify("1", () => form);
     });
     expect([await client.getJson("l/1"), await client.getJson("u/1")]).toEqual([form, { nick: "al" }]);
@@ -697,71 +481,6 @@ test(
       await tx.collection(users).modify("new", () => ({ ...form, ...old }));
     });
     expect(await client.getJson("u/new")).toEqual({ nick: "al" });
-  }),
-);
-
-const nextJob = { id: "second", tries: 0 };
-
-test.each([
-  (_, jobs) => jobs.modify("current", () => nextJob),
-  (_, jobs) => jobs.put("current", nextJob),
-  (_, jobs) => jobs.put("current", { ...nextJob, tries: 1 }),
-  (tx) => tx.putJson("j/current", null),
-  (tx) => tx.put("j/current", ""),
-])("a copy is refused as a move if its source then loses the unknown fields: %#", (overwrite) =>
-  onStage(async ({ client }) => {
-    const jobs = client.collection("j/", z.object({ id: z.string(), tries: z.number() }));
-    await client.putJson("j/current", { id: "first", tries: 1, newer: "x" });
-    const archive = (then) =>
-      client.transact(async (tx) => {
-        tx.collection(jobs).put("done", await tx.collection(jobs).get("current"));
-        await then(tx, tx.collection(jobs));
-      });
-    expect((await errorOf(archive(overwrite))).message).toContain("tx.rename");
-    await archive((_, typed) => typed.modify("current", (job) => ({ ...job, tries: 2 })));
-    expect(await client.getJson("j/current")).toEqual({ id: "first", tries: 2, newer: "x" });
-  })(),
-);
-
-const shallow = (value) => ({ ...value });
-const Loose = z.looseObject({ nick: z.string() });
-
-test.each([
-  Loose.transform(({ nick }) => ({ nick })),
-  z.record(z.string(), z.unknown()).transform(({ nick }) => ({ nick })),
-  z.preprocess(shallow, Loose).transform(({ user_age: _, ...rest }) => rest),
-  z
-    .preprocess(shallow, z.object({ nick: z.string(), user_age: z.number() }))
-    .transform(({ nick }) => ({ nick })),
-  z.preprocess(camel, z.object({ nick: z.string(), userAge: z.number().catch(7) })),
-  z.preprocess(
-    shallow,
-    z.object({ nick: z.string(), user_age: z.unknown() }).transform(({ nick }) => ({ nick })),
-  ),
-  z.preprocess(
-    camel,
-    z
-      .lazy(() => z.object({ nick: z.string(), userAge: z.number().catch(0) }))
-      .transform(({ nick }) => ({ nick })),
-  ),
-  z.unknown().transform((user) => ({
-    nick: z.object({ nick: z.string(), user_age: z.unknown() }).parse({ ...user }).nick,
-  })),
-  z.preprocess((user) => ({ ...user, isBaby: user.user_age === 0 }), Nick.extend({ isBaby: z.boolean() })),
-])("a field that the schema accepts or uses is stored, although it is enumerated and hidden: %#", (schema) =>
-  onStage(async ({ client }) => {
-    await client.collection("a/", schema).put("1", { nick: "al", user_age: 7 });
-    expect(await client.getJson("a/1")).toEqual({ nick: "al", user_age: 7 });
-  })(),
-);
-
-test(
-  "modify changes a field that a preprocess compares in its copy",
-  onStage(async ({ client }) => {
-    const compare = (user) => ((copy) => ({ ...copy, isAdmin: copy.role === "admin" }))({ ...user });
-    await client.putJson("a/a", { id: 1, role: "admin" });
-    await client.collection("a/", z.preprocess(compare, Admin)).modify("a", () => ({ id: 1, role: "guest" }));
-    expect(await client.getJson("a/a")).toEqual({ id: 1, role: "guest" });
   }),
 );
 
@@ -782,188 +501,35 @@ test(
   }),
 );
 
-const Seat = z
-  .object({
-    row: z.number(),
-    slot: z.number(),
-    name: z.string(),
-    city: z.string(),
-    plan: z.enum(["free", "pro"]).catch("free"),
-    at: z.coerce.date(),
-  })
-  .partial();
-const [ada, bob, eve] = ["ada", "bob", "eve"].map((name, at) => ({ slot: at + 1, name, email: `${name}@x` }));
-const goDate = (day) => `2027-01-0${day}T00:00:00.123456789Z`;
-
-/** Each row has the stored objects, a function of their outputs, and the result, unless the write is refused. */
-const moves = {
-  "a swap that keeps the slots": [
-    { a: ada, b: bob },
-    ({ a, b }) => ({ a: { ...b, slot: 1 }, b: { ...a, slot: 2 } }),
-  ],
-  "a swap that keeps most fields": [
-    { a: { ...ada, row: 1 }, b: { ...bob, row: 2 } },
-    ({ a, b }) => ({ a: { ...b, slot: 1, row: 1 }, b: { ...a, slot: 2, row: 2 } }),
-  ],
-  "a swap with an object that has no unknown field": [
-    { a: { slot: 1, name: "ada" }, b: bob },
-    ({ a, b }) => ({ a: { ...b, slot: 1 }, b: { ...a, slot: 2 } }),
-  ],
-  "a swap of a value that the schema hides": [
-    { a: { name: "ada", plan: "enterprise" }, b: { name: "bob", plan: "free" } },
-    ({ a, b }) => ({ a: b, b: a }),
-  ],
-  "a swap that overwrites a value that the schema hides": [
-    { a: { plan: "enterprise" }, b: { plan: "pro" }, c: ada },
-    ({ a, b }) => ({ a: b, b: a, c: { slot: 1, name: "ada" } }),
-  ],
-  "a rotation": [
-    { a: ada, b: bob, c: eve },
-    ({ a, b, c }) => ({ a: { ...b, slot: 1 }, b: { ...c, slot: 2 }, c: { ...a, slot: 3 } }),
-  ],
-  "a rotation of numbers": [
-    { a: { slot: 1, e: 1 }, b: { slot: 2, e: 2 }, c: { slot: 3, e: 3 } },
-    ({ a, b, c }) => ({ a: b, b: c, c: a }),
-  ],
-  "a shift": [{ a: ada, b: bob }, ({ a }) => ({ a: { slot: 1, name: "new" }, b: { ...a, slot: 2 } })],
-  "a move onto unknown fields": [
-    { a: ada, b: { slot: 2, name: "bob" } },
-    ({ b }) => ({ a: { ...b, slot: 1 } }),
-  ],
-  "a move with a change": [{ a: ada }, ({ a }) => ({ b: { ...a, slot: 2 } })],
-  "increments that pass each other's values": [
-    { a: ada, b: bob, c: eve },
-    ({ a, b, c }) => ({ a: { ...a, slot: 2 }, b: { ...b, slot: 3 }, c: { ...c, slot: 4 } }),
-    { a: { ...ada, slot: 2 }, b: { ...bob, slot: 3 }, c: { ...eve, slot: 4 } },
-  ],
-  "a field that gets the value which another object keeps": [
-    { a: { ...ada, city: "x" }, b: { ...bob, city: "y" } },
-    ({ a, b }) => ({ a: { ...a, city: "y" }, b }),
-    { a: { ...ada, city: "y" }, b: { ...bob, city: "y" } },
-  ],
-  "an exchange of one number among several fields": [
-    { a: { ...ada, city: "x" }, b: { ...bob, city: "y" } },
-    ({ a, b }) => ({ a: { ...a, slot: 2 }, b: { ...b, slot: 1 } }),
-    { a: { ...ada, city: "x", slot: 2 }, b: { ...bob, city: "y", slot: 1 } },
-  ],
-  "an exchange beside dates that stay": [
-    { a: { city: "x", at: goDate(1) }, b: { city: "y", at: goDate(2) } },
-    ({ a, b }) => ({ a: { ...a, city: "y" }, b: { ...b, city: "x" } }),
-    { a: { city: "y", at: goDate(1) }, b: { city: "x", at: goDate(2) } },
-  ],
-  "a removal beside a change": [
-    { a: ada, b: bob },
-    ({ a }) => ({ a: { ...a, slot: 7 } }),
-    { a: { ...ada, slot: 7 } },
-  ],
-};
-
-test.each(Object.keys(moves))(
-  "between keys and within a value, each object keeps its stored data: %s",
-  (name) =>
-    onStage(async ({ client }) => {
-      const [stored, next, expected] = moves[name];
-      const check = async (call, read) => {
-        if (expected === undefined) expect(await errorOf(call)).toBeInstanceOf(TypeError);
-        else await call;
-        expect(await read()).toEqual(expected ?? stored);
-      };
-      const seats = client.collection("s/", Seat);
-      const all = async (keys) =>
-        Object.fromEntries((await keys.scan().toArray()).map(({ key, value }) => [key, value]));
-      for (const order of [
-        ["a", "b", "c"],
-        ["c", "b", "a"],
-      ]) {
-        for (const key of order)
-          await (stored[key] ? client.putJson(`s/${key}`, stored[key]) : seats.delete(key));
-        const call = client.transact(async (tx) => {
-          const view = tx.collection(seats);
-          const values = next(await all(view));
-          for (const key of order) values[key] ? view.put(key, values[key]) : view.delete(key);
-        });
-        await check(call, () => all(client.collection("s/")));
-      }
-      await client.putJson("v/a", stored);
-      const values = client.collection("v/", z.record(z.string(), Seat));
-      await check(writeBacks.putIfRevision(client, values, next), () => client.getJson("v/a"));
-    })(),
-);
+const Seat = z.object({ slot: z.number(), name: z.string() });
+const [ada, bob] = ["ada", "bob"].map((name, at) => ({ slot: at + 1, name, email: `${name}@x` }));
 
 test(
-  "an object cannot leave its stored data behind when it moves out of a value, or is copied onto another key",
+  "modify does not turn a number beyond the range of JavaScript into null",
   onStage(async ({ client }) => {
-    const boards = client.collection("b/", z.record(z.string(), z.record(z.string(), Seat)));
-    const seats = client.collection("s/", Seat);
-    await client.putJson("b/a", { todo: { j: ada }, done: {} });
-    await client.putJson("b/b", { done: {} });
-    await client.putJson("s/a", { ...ada, city: "x" });
-    await client.putJson("s/b", { ...bob, city: "y" });
-    for (const write of [
-      (view, _, job) => view.put("a", { todo: {}, done: { j: job } }),
-      (view) => view.put("a", { todo: {}, done: { j: { slot: 8, name: "new" } } }),
-      (view, _, job) => [view.put("a", { todo: {}, done: {} }), view.put("b", { done: { j: job } })],
-      (view, other, job) => [other.put("new", job), view.put("a", { todo: {}, done: {} })],
-      async (_, other) => other.put("a", { ...(await other.getMany(["a", "b"]))[1], slot: 1 }),
-    ]) {
-      const call = client.transact(async (tx) => {
-        const [board] = await tx.collection(boards).getMany(["a", "b"]);
-        await write(tx.collection(boards), tx.collection(seats), { ...board.todo.j, slot: 9 });
-      });
-      expect((await errorOf(call)).message, `${write}`).toMatch(/has moved|tx\.rename/);
-    }
-  }),
-);
-
-test(
-  "a merge does not turn a number beyond the range of JavaScript into null",
-  onStage(async ({ client }) => {
-    await client.put("a/a", '{"slot":1,"huge":1e400}');
-    const call = writeBacks.get(client, client.collection("a/", Seat), () => ({ slot: 2 }));
+    await client.put("a/a", '{"balance":1,"huge":1e400}');
+    const call = client.collection("a/", Account).modify("a", (account) => ({ ...account, balance: 2 }));
     expect(await errorOf(call)).toBeInstanceOf(TypeError);
-    expect(await client.get("a/a")).toBe('{"slot":1,"huge":1e400}');
+    expect(await client.get("a/a")).toBe('{"balance":1,"huge":1e400}');
   }),
 );
 
 test(
-  "two counters of one value go up, although one reaches the other's old number",
-  onStage(async ({ client }) => {
-    const Count = z.object({ n: z.number() });
-    await client.put("a/a", '{"day":{"n":4},"total":{"n":5,"unit":"x"}}');
-    const counts = client.collection("a/", z.object({ day: Count, total: Count }));
-    await writeBacks.get(client, counts, () => ({ day: { n: 5 }, total: { n: 6 } }));
-    expect(await client.get("a/a")).toBe('{"day":{"n":5},"total":{"n":6,"unit":"x"}}');
-  }),
-);
-
-test(
-  "tx.rename takes array keys, and puts after it change the moved values",
+  "tx.rename takes array keys, and modify after it changes the moved values",
   onStage(async ({ client }) => {
     const seats = client.collection(["seats"], Seat);
     await client.collection(["seats"]).put([1], ada);
     await client.collection(["seats"]).put([2], bob);
     await client.transact(async (tx) => {
-      const [a, b] = await tx.collection(seats).getMany([[1], [2]]);
       await tx.rename(["seats", 1], ["spare", 1]);
       await tx.namespace(["seats"]).rename([2], [1]);
       await tx.rename(["spare", 1], ["seats", 2]);
-      tx.collection(seats).put([1], { ...b, slot: 1 });
-      tx.collection(seats).put([2], { ...a, slot: 2 });
+      for (const slot of [1, 2]) await tx.collection(seats).modify([slot], (seat) => ({ ...seat, slot }));
     });
     expect(await client.collection(["seats"]).getMany([[1], [2]])).toEqual([
       { ...bob, slot: 1 },
       { ...ada, slot: 2 },
     ]);
-  }),
-);
-
-test(
-  "an empty array does not count as the empty object that was read",
-  onStage(async ({ client }) => {
-    const items = client.collection("a/", z.object({ x: z.unknown() }));
-    await client.put("a/a", '{"x":{},"newer":1}');
-    await writeBacks.get(client, items, () => ({ x: [] }));
-    expect(await client.get("a/a")).toBe('{"x":[],"newer":1}');
   }),
 );
 
@@ -974,8 +540,8 @@ test(
     const revision = await accounts.put("a", { balance: 1 });
     const [before, isWritten, invalid, after] = await Promise.all([
       client.put("before", ""),
-      accounts.putIfRevision("a", { balance: 2 }, revision),
-      errorOf(accounts.putIfRevision("b", { balance: "2" }, revision)),
+      accounts.putIfRevision("a", { balance: 2 }, revision, { replace: true }),
+      errorOf(accounts.putIfRevision("b", { balance: "2" }, revision, { replace: true })),
       client.put("after", ""),
     ]);
     expect([isWritten, invalid.code]).toEqual([true, "NotValid"]);

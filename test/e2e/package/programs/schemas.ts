@@ -68,7 +68,7 @@ for (const [name, collection] of Object.entries({ zod, valibot, ark })) {
   console.log(name);
 }
 
-// A declared field is stored, although the transform has no use for it now.
+// A schema that renames what it checks needs storeAsGiven.
 for (const schema of [
   v.pipe(
     v.object({ nick: v.string(), name: v.optional(v.string()), more: v.optional(v.unknown()) }),
@@ -79,7 +79,7 @@ for (const schema of [
   })),
 ]) {
   const user = { nick: "al", name: "Alice", more: { x: 1 } };
-  const body = { ...user, password: "secret" };
-  await space.collection("users/", schema).put("a", body);
+  await assert.rejects(space.collection("users/", schema).put("a", user), TypeError);
+  await space.collection("users/", schema, { storeAsGiven: true }).put("a", user);
   assert.deepEqual(await space.getJson("users/a"), user);
 }

@@ -27,11 +27,11 @@ async function transfer(bank: KeySpace): Promise<void> {
     const [from, to] = await Promise.all([view.get("ada"), view.get("bob")]);
     true satisfies Same<typeof from, { balance: number; isOpen: boolean } | undefined>;
     // @ts-expect-error: the value has another schema.
-    assert.throws(() => view.put("ada", { balance: "1" }), { code: "NotValid" });
+    assert.throws(() => view.put("eve", { balance: "1" }), { code: "NotValid" });
     // @ts-expect-error: a transaction has its own revision.
     await assert.rejects(tx.get("a", { revision: 1 }), TypeError);
-    view.put("ada", { balance: (from?.balance ?? 0) - 1 });
-    view.put("bob", { balance: (to?.balance ?? 0) + 1 });
+    view.put("ada", { balance: (from?.balance ?? 0) - 1 }, { replace: true });
+    await view.modify("bob", (stored) => ({ ...stored, balance: (stored?.balance ?? 0) + 1 }));
     await record(tx);
     return to?.balance ?? 0;
   });

@@ -109,23 +109,14 @@ export function drawCompound(prng: Prng, keys: readonly string[], name: string):
   ]);
 }
 
-/** Swaps the outputs of two typed keys. If that is refused, it swaps their texts. So only a silent loss breaks the model. */
+/** Swaps the values of two typed keys with `modify`, which must move their unknown fields too. */
 async function swap(tx: ActiveTransaction, space: KeySpace): Promise<void> {
-  const [view, lifetime] = [
-    tx.collection(space.collection("", Typed)),
-    { ttlMs: "none", lease: "none" } as const,
-  ];
-  const texts = (await tx.getMany(typedKeys)).map((record) => record?.valueText);
-  if (texts.includes(undefined)) return;
-  const outputs = await view.getMany(typedKeys);
-  try {
-    // In the other order, the first put would pass, and make a later deletion of its source throw.
-    for (const at of texts[0].includes("newer") ? [0, 1] : [1, 0])
-      view.put(typedKeys[at], outputs[1 - at], lifetime);
-  } catch (error) {
-    if (!(error instanceof TypeError)) throw error;
-    for (const [at, key] of typedKeys.entries()) tx.put(key, texts[1 - at], lifetime);
-  }
+  const view = tx.collection(space.collection("", Typed));
+  if ((await tx.getMany(typedKeys)).includes(undefined)) return;
+  const values = [];
+  for (const key of typedKeys) await view.modify(key, (value) => void values.push(value));
+  for (const [at, key] of typedKeys.entries())
+    await view.modify(key, () => values[1 - at], { ttlMs: "none", lease: "none" });
 }
 
 /** `space` has the prefix of `tx`. */
