@@ -50,7 +50,7 @@ const readFields = [
 export const optionsOf = {
   none: knows([]),
   client: knows(client, ["guessesServers", "endsSoon", "readsStale"]),
-  clusterLevel: knows([...client, "prefix", "openPrefix", "keyEncoding", "valueEncoding"]),
+  clusterLevel: knows([...client, "prefix", "openPrefix", "keyEncoding", "valueEncoding"], ["passive"]),
   call: knows(call),
   usage: knows([...call, "prefix", "depth", "onProgress"]),
   verify: knows([...call, "onProgress"]),

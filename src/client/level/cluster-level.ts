@@ -126,7 +126,9 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     const space = new LevelKeys(keyOf(prefix));
     super(manifest, others);
     this.#cluster = cluster;
-    const { keyEncoding: _key, valueEncoding: _value, ...ofClient } = others;
+    // The constructor of Level also accepts `passive`, which its types leave out.
+    const given: typeof others & { readonly passive?: boolean } = others;
+    const { keyEncoding: _key, valueEncoding: _value, passive: _passive, ...ofClient } = given;
     this.#options = ofClient;
     this.#clock = (options.env ?? realClientEnv()).clock;
     this.#space = space;
