@@ -1,6 +1,6 @@
 import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
-import { formatDuration, parseDuration, parseDurationWithUnit } from "../config/units.ts";
+import { formatDuration, parseDurationWithUnit } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
 import { briefly, shellWord } from "../lib/text.ts";
 import type { Call, Command, Encoding, Flag, FlagMap, Settings, Syntax } from "./context.ts";
@@ -440,20 +440,14 @@ function settingsOf(values: FlagMap<GlobalFlagName>): Settings {
 function timeoutOf(flags: FlagMap<"timeout">): number | undefined {
   const { min, max } = timeoutRangeMs;
   const wanted = `a duration from ${formatDuration(min)} to ${formatDuration(max)} with its unit, like 5s`;
-  return parsedFlag({ flags }, "timeout", undefined, wanted, (text) =>
-    durationWithUnit(text, { min, max, isLenient: true }),
-  );
+  return parsedFlag({ flags }, "timeout", undefined, wanted, (text) => durationWithUnit(text, { min, max }));
 }
 
 /**
  * Parses a duration such as "10s" into ms. Returns undefined if it is malformed or out of range. The unit is required,
- * because a bare 10 is ambiguous: it means 10 ms in kvraft's configuration, but 10 s in other databases. With `isLenient`,
- * only plain digits are refused, because releases have taken "10.0" and "10s " for --timeout and --stale.
+ * because a bare 10 is ambiguous: it means 10 ms in kvraft's configuration, but 10 s in other databases.
  */
-export function durationWithUnit(
-  text: string,
-  { min = 0, max = Infinity, isLenient = false } = {},
-): number | undefined {
-  const ms = isLenient && /\D/.test(text) ? parseDuration(text) : parseDurationWithUnit(text);
+export function durationWithUnit(text: string, { min = 0, max = Infinity } = {}): number | undefined {
+  const ms = parseDurationWithUnit(text);
   return ms !== undefined && ms >= min && ms <= max ? ms : undefined;
 }

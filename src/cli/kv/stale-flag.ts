@@ -27,7 +27,7 @@ export function staleOptionsOf(
   command: Syntax,
 ): Pick<StaleOptions, "maxAgeMs"> | undefined {
   const maxAgeMs = parsedFlag({ flags }, "stale", command, "an age with its unit, like 5s", (text) =>
-    durationWithUnit(text, { isLenient: true }),
+    durationWithUnit(text),
   );
   if (maxAgeMs === undefined) return flags.has("stale") ? {} : undefined;
   if (flags.has("revision"))

@@ -189,6 +189,10 @@ describe("a command line", () => {
       '--timeout is "5", must be a duration from 1ms to 1h with its unit, like 5s',
     ],
     [
+      ["get", "k", "--timeout", "10.0"],
+      '--timeout is "10.0", must be a duration from 1ms to 1h with its unit, like 5s',
+    ],
+    [
       ["get", "k", "--timeout", "0"],
       '--timeout is "0", must be a duration from 1ms to 1h with its unit, like 5s',
     ],
