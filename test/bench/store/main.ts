@@ -7,7 +7,7 @@
  * [FULL], SEED [1], JSON=1 for the figures of all rounds instead of the table, BENCH_DIR for the data, PROFILE=directory for
  * a profile of each part.
  *
- * A second table shows the embedded database (embedded.ts), with at most EMBEDDED_KEYS [300000]. ONLY=store or
+ * A second table shows the embedded database (embedded-report.ts), with at most EMBEDDED_KEYS [300000]. ONLY=store or
  * ONLY=embedded prints one table. With CLOCK=processor the second table shows CPU time, for a busy machine.
  *
  * @benchmark The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3,
