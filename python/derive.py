@@ -25,5 +25,5 @@ with tempfile.TemporaryDirectory() as directory:
             text = subprocess.run(command, input=text, stdout=subprocess.PIPE, text=True, check=True).stdout
         if "--check" not in sys.argv:
             target.write_text(text, "utf-8")
-        elif target.read_text("utf-8") != text:
+        elif not target.exists() or target.read_text("utf-8") != text:
             sys.exit(f"{target} is out of date; run make python-format")

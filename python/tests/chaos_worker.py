@@ -14,7 +14,7 @@ import threading
 import time
 import traceback
 
-from conftest import Blocking
+from blocking import Blocking
 
 import kvraft
 import kvraft.aio

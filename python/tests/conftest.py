@@ -1,7 +1,6 @@
 """Runs the binary that KVRAFT_BINARY names, by default the checkout's dist/kvraft."""
 
 import asyncio
-import inspect
 import json
 import os
 import socket
@@ -11,6 +10,7 @@ import time
 from pathlib import Path
 
 import pytest
+from blocking import Blocking
 
 import kvraft
 import kvraft.aio
@@ -69,7 +69,7 @@ class Servers:
         return self.run("-c", "0.yml", f"--timeout={PATIENCE}s", *words)
 
     def index_of(self, db):
-        return self.addresses.index(str(db._cluster._current))
+        return self.addresses.index(str(db._cluster.router._last[0]))
 
     def __enter__(self):
         return self
@@ -93,44 +93,6 @@ def server(tmp_path_factory):
 @pytest.fixture
 def cluster(tmp_path):
     yield from secure_servers(tmp_path, 3)
-
-
-class Blocking:
-    """Gives an object of kvraft.aio the synchronous interface, so that one test covers both forms."""
-
-    def __init__(self, target, loop):
-        self._target, self._loop = target, loop
-
-    def _run(self, function, *given, **named):
-        def bare(value):
-            return value._target if isinstance(value, Blocking) else value
-
-        async def call():
-            result = function(*map(bare, given), **{name: bare(value) for name, value in named.items()})
-            return await result if inspect.isawaitable(result) else result
-
-        result = asyncio.run_coroutine_threadsafe(call(), self._loop).result()
-        is_async = hasattr(result, "__aenter__") or hasattr(result, "__anext__")
-        return Blocking(result, self._loop) if is_async else result
-
-    def __getattr__(self, name):
-        found = getattr(self._target, name)
-        return (lambda *given, **named: self._run(found, *given, **named)) if callable(found) else found
-
-    def __enter__(self):
-        return self.__aenter__()
-
-    def __exit__(self, *error):
-        return self.__aexit__(*error)
-
-    def __iter__(self):
-        return self
-
-    def __next__(self):
-        try:
-            return self.__anext__()
-        except StopAsyncIteration:
-            raise StopIteration from None
 
 
 @pytest.fixture(params=["sync", "aio"])

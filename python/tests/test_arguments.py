@@ -1,13 +1,17 @@
 """No server runs here, so each refusal comes before anything is sent."""
 
+import gc
 import json
 import pickle
+import time
 from datetime import datetime
 
 import pytest
 from conftest import ROOT
 
 import kvraft
+import kvraft.aio
+from kvraft._http import now
 from kvraft._url import parse_url
 
 KEYS = json.loads((ROOT / "test/support/vectors/array-keys.json").read_text("utf-8"))
@@ -46,6 +50,7 @@ def test_an_invalid_url_is_refused_without_its_password(vector):
     assert "SECRET" not in str(raised.value)
 
 
+@pytest.mark.filterwarnings("ignore:.* without a with statement")
 @pytest.mark.parametrize(
     "call",
     [
@@ -62,6 +67,10 @@ def test_an_invalid_url_is_refused_without_its_password(vector):
         lambda db: db.put("a", "1", while_held=db.lock("a")),
         lambda db: db.put("a", "1", if_revision=3, if_missing=True),
         lambda db: db.put_json("a", [float("nan")]),
+        lambda db: db.put_json("a", [{"b": {7: 1, "7": 2}}]),
+        lambda db: db.put_json("a", {None: 1, "null": 2}),
+        lambda db: pickle.dumps(db._cluster),
+        lambda db: kvraft.connect("kvraft://a", connections=0),
         lambda db: db.put_many([("a", "1")]),
         lambda db: db.delete_prefix(""),
         lambda db: db.increment("a", 1.5),
@@ -77,6 +86,21 @@ def test_an_invalid_url_is_refused_without_its_password(vector):
 def test_bad_input_is_refused(connect, call):
     with pytest.raises((TypeError, ValueError), match=r"Cannot|surrogate|JSON"):
         call(connect("kvraft://127.0.0.1:1", timeout=0.01))
+    gc.collect()
+
+
+@pytest.mark.parametrize("form", [kvraft, kvraft.aio])
+@pytest.mark.parametrize("call", [["register", "a", "1"], ["lock", "a"], ["lease"], ["watch", "a"]])
+def test_a_call_that_needs_a_with_statement_warns_without_one(form, call):
+    with pytest.warns(RuntimeWarning, match=rf"{call[0]}\(\) does nothing without a with statement"):
+        getattr(form.connect("kvraft://127.0.0.1:1"), call[0])(*call[1:])
+        gc.collect()
+
+
+def test_the_clock_of_a_mac_runs_while_it_sleeps(monkeypatch):
+    monkeypatch.setattr("sys.platform", "darwin")
+    monkeypatch.setattr("time.clock_gettime", lambda clock: clock)
+    assert now() == time.CLOCK_MONOTONIC
 
 
 def test_an_empty_variable_is_refused(monkeypatch):

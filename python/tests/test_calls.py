@@ -1,5 +1,6 @@
 import copy
 import statistics
+import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from datetime import UTC, datetime, timedelta
 from itertools import islice
@@ -212,3 +213,34 @@ def test_proxy_variables_are_ignored_and_a_foreign_certificate_is_refused(connec
     assert connect(server.url).get("shop/none") is None
     with pytest.raises(kvraft.Error, match="certificate is refused"):
         connect(server.url.partition("?")[0]).get("shop/none")
+
+
+@pytest.mark.parametrize(
+    "call", [["lock", "shop/l"], ["lease"], ["register", "shop/w", "up"], ["watch", "shop/a"]]
+)
+def test_only_one_of_several_threads_or_tasks_enters_one_object(db, call):
+    shared, together = getattr(db, call[0])(*call[1:]), threading.Barrier(4)
+    with ThreadPoolExecutor(4) as pool:
+        entries = [pool.submit(lambda: (together.wait(), shared.__enter__())) for _ in range(4)]
+    assert sorted(type(each.exception()).__name__ for each in entries) == ["NoneType", *["ValueError"] * 3]
+    assert not getattr(shared, "lost", False)
+    shared.__exit__(None, None, None)
+
+
+@pytest.mark.parametrize("result", [1, True, "a", {7: 1, "7": 2}])
+def test_modify_json_refuses_what_would_lose_an_object(db, result):
+    db.put_json("shop/o", {"a": 1})
+    with pytest.raises((TypeError, ValueError), match="Cannot"):
+        db.modify_json("shop/o", lambda _: result)
+    assert db.get_json("shop/o") == {"a": 1}
+
+
+def test_a_url_without_tls_names_the_remedy_at_a_secure_server(connect, server):
+    with pytest.raises(kvraft.Error, match="kvrafts://"):
+        connect(f"kvraft://{server.addresses[0]}", timeout=5).get("a")
+
+
+def test_a_value_that_is_too_large_is_refused_at_once(db):
+    with pytest.raises(kvraft.Error) as raised:
+        db.put("shop/a", bytes(20_000_000))
+    assert (raised.value.code, raised.value.outcome) == ("ErrTooLarge", "refused")

@@ -1,63 +1,18 @@
 import asyncio
+import base64
 import contextlib
 import re
-import signal
 import socket
+import ssl
+import subprocess
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
-from itertools import islice
 
 import pytest
-from conftest import PATIENCE, Servers, free_port, until
+from conftest import PATIENCE, Servers, free_port
 
 import kvraft
 import kvraft.aio
-
-
-def test_no_call_fails_and_no_change_is_missed_when_members_die_or_hang(connect, cluster):
-    db = connect(re.sub(r"@[^?]*", f"@{cluster.addresses[0]}", cluster.url))
-    sums, stop = [], threading.Event()
-
-    def count():
-        while not stop.wait(0.005):
-            sums.append(db.increment("shop/n"))
-
-    def await_more():
-        before = len(sums)
-        until(lambda: len(sums) > before + 20 or any(each.done() for each in counting))
-
-    with db.watch("shop/n") as events, ThreadPoolExecutor() as pool:
-        counting = [pool.submit(count) for _ in range(4)]
-        try:
-            for fault in (signal.SIGKILL, signal.SIGSTOP, signal.SIGKILL):
-                await_more()
-                at = cluster.index_of(db)
-                cluster.processes[at].send_signal(fault)
-                await_more()
-                cluster.kill(at)
-                cluster.start(at)
-                cluster.administer("health", "--wait=60s")
-        finally:
-            stop.set()
-        for each in counting:
-            each.result()
-        expected = list(range(1, len(sums) + 1))
-        assert sorted(sums) == expected
-        assert [event.record.json() for event in islice(events, len(sums))] == expected
-
-
-def test_a_lock_is_lost_before_its_lease_can_expire_while_no_server_answers(connect, cluster):
-    db = connect(cluster.url)
-    with pytest.raises(kvraft.LockLost), db.lock("shop/l", ttl=3) as lock:
-        for process in cluster.processes:
-            process.send_signal(signal.SIGSTOP)
-        time.sleep(2.71)
-        assert lock.lost
-        for process in cluster.processes:
-            process.send_signal(signal.SIGCONT)
-        db.get("shop/l")
-        assert lock.lost
 
 
 def test_a_client_never_moves_to_another_cluster(connect, tmp_path):
@@ -94,6 +49,7 @@ class LossyProxy:
 
     def serve(self, client):
         with (
+            contextlib.suppress(ConnectionError),
             client,
             socket.create_connection(("127.0.0.1", self.port)) as server,
             client.makefile("rb") as requests,
@@ -250,3 +206,78 @@ def test_a_watch_that_is_polled_faster_than_it_connects_resumes(relay):
                     return await asyncio.wait_for(anext(events), 0.02)
 
     assert asyncio.run(main()).record.text == "2"
+
+
+def test_a_new_client_with_a_short_timeout_gets_past_a_frozen_first_server(connect, relay):
+    relay.is_frozen = True
+    assert connect(f"http://{relay.address},127.0.0.1:{relay.port}", timeout=1.9).get("none") is None
+
+
+def resolve_as(monkeypatch, name, ports):
+    """Gives a name one address on loopback for each port."""
+    look_up = socket.getaddrinfo
+
+    def getaddrinfo(host, *given, **named):
+        if host != name:
+            return look_up(host, *given, **named)
+        return [found for port in ports for found in look_up("127.0.0.1", port, type=socket.SOCK_STREAM)]
+
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+
+
+def test_the_silent_addresses_of_a_name_cost_one_short_wait(connect, relay, monkeypatch):
+    relay.is_frozen = True
+    resolve_as(monkeypatch, "localhost", [*[relay.listener.getsockname()[1]] * 50, relay.port])
+    assert connect("http://localhost", timeout=10).get("none") is None
+
+
+def test_a_ca_from_openssl_and_a_name_with_a_final_dot_are_accepted(connect, tmp_path, monkeypatch):
+    def make(name, *more):
+        key = f"-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout {name}.key"
+        command = f"openssl req -x509 {key} -subj /CN={name} -out {name}.crt".split()
+        subprocess.run([*command, *more], cwd=tmp_path, check=True, capture_output=True)
+
+    make("ca")
+    extensions = ["-addext", "subjectAltName=DNS:db.test", "-addext", "basicConstraints=CA:FALSE"]
+    make("db", "-CA", "ca.crt", "-CAkey", "ca.key", *extensions)
+    ca = base64.urlsafe_b64encode(ssl.PEM_cert_to_DER_cert((tmp_path / "ca.crt").read_text())).decode()
+    port = free_port()
+    with Servers(tmp_path, 1, secure=False, http=port, tls={"cert": "db.crt", "key": "db.key"}):
+        for name in ("db.test", "db.test.", "other.test"):
+            resolve_as(monkeypatch, name, [port])
+        for name in ("db.test", "db.test."):
+            assert connect(f"https://{name}?ca={ca}").get("a") is None
+        with pytest.raises(kvraft.Error, match="certificate is refused"):
+            connect(f"https://other.test?ca={ca}").get("a")
+
+
+def test_calls_go_to_the_leader_only_if_the_url_lists_it(connect, cluster):
+    cluster.administer("health", "--wait=60s")
+    for leader in cluster.addresses[1:]:
+        cluster.administer("leader", "transfer", leader)
+        listing, other = (
+            connect(cluster.url),
+            connect(re.sub(r"@[^?]*", f"@{cluster.addresses[0]}", cluster.url)),
+        )
+        for db in (listing, other):
+            db.put("shop/a", "1")
+        assert [cluster.addresses[cluster.index_of(db)] for db in (listing, other)] == [
+            leader,
+            cluster.addresses[0],
+        ]
+
+
+def test_calls_beyond_the_connections_wait_in_their_order_and_are_not_done_if_they_only_wait(relay):
+    async def main():
+        async with kvraft.aio.connect(f"http://{relay.address}", timeout=PATIENCE, connections=1) as db:
+            assert await asyncio.gather(*[db.increment("ordered") for _ in range(50)]) == list(range(1, 51))
+            relay.is_frozen = True
+            first = asyncio.create_task(db.put("a", "1"))
+            await asyncio.sleep(0)
+            db._cluster.timeout = 0.2
+            with pytest.raises(kvraft.Error, match="earlier calls use all connections") as raised:
+                await db.put("a", "2")
+            assert (raised.value.code, raised.value.outcome) == ("Deadline", "not-done")
+            first.cancel()
+
+    asyncio.run(main())

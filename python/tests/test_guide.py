@@ -19,7 +19,14 @@ KEYS, WORKER, APPLICATION, FIXTURE = re.findall(
 
 
 def install(directory, requirement):
-    flags = ["--quiet", "--no-index", "--no-build-isolation", "--no-cache-dir", f"--target={directory}"]
+    flags = [
+        "--quiet",
+        "--no-index",
+        "--no-deps",
+        "--no-build-isolation",
+        "--no-cache-dir",
+        f"--target={directory}",
+    ]
     subprocess.run([sys.executable, "-m", "pip", "install", *flags, requirement], check=True)
     assert (directory / "kvraft/py.typed").exists()
     return directory
@@ -52,7 +59,7 @@ def printed_by(program):
 
 @pytest.mark.parametrize("program", [KEYS, WORKER, README], ids=["keys", "worker", "readme"])
 def test_a_program_prints_what_its_comments_say(run, installed, program):
-    assert run(installed, program, "-S") == printed_by(program)
+    assert run(installed, program) == printed_by(program)
 
 
 def test_the_application_counts_visits(run, installed):
@@ -83,4 +90,4 @@ def test_the_package_installs_from_a_git_url(run, tmp_path):
     for words in (["add", "python"], ["commit", "--quiet", "--message=client"]):
         subprocess.run([*git, *words], cwd=ROOT, check=True)
     package = install(tmp_path / "package", f"kvraft @ git+file://{repository}#subdirectory=python")
-    assert run(package, KEYS, "-S") == printed_by(KEYS)
+    assert run(package, KEYS) == printed_by(KEYS)

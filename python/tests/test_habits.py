@@ -85,8 +85,8 @@ def test_a_cancelled_task_leaks_no_lock_and_misses_no_event(run):
     assert run(program, "-Werror") == "[]\n1\n"
 
 
-def test_a_program_ends_without_close_and_needs_only_the_standard_library(run):
-    assert run('kvraft.connect(timeout=60).lease(600).__enter__(); print("end")', "-S", "-Werror") == "end\n"
+def test_a_program_ends_without_close(run):
+    assert run('kvraft.connect(timeout=60).lease(600).__enter__(); print("end")', "-Werror") == "end\n"
 
 
 def test_a_client_for_asyncio_serves_one_loop_after_another(run):
@@ -153,3 +153,139 @@ def test_the_first_tasks_of_a_client_share_one_login(run):
         print(paths.count("/v1/login"))
     """
     assert run(program) == "1\n"
+
+
+@pytest.mark.parametrize("error", ["TimeoutError()", "OSError(110, 'alarm')", "ValueError()"])
+def test_the_exception_of_a_signal_handler_ends_a_wait(run, error):
+    program = f"""
+        db, error = kvraft.connect(timeout=60), {error}
+        def ring(*_):
+            raise error
+        signal.signal(signal.SIGALRM, ring)
+        with db.lock("shop/l", ttl=600), db.watch("shop/a") as events:
+            for wait in (db.lock("shop/l", wait=5).__enter__, events.__next__):
+                signal.setitimer(signal.ITIMER_REAL, 0.3)
+                try:
+                    wait()
+                except Exception as raised:
+                    print(raised is error)
+    """
+    assert run(program) == "True\nTrue\n"
+
+
+def test_the_exception_of_a_signal_handler_is_not_lost_in_the_parser_or_in_a_socket(run):
+    program = """
+        from kvraft import _wire
+        from kvraft._sync.runtime import socket
+        db, error = kvraft.connect(timeout=5), OSError(104, "alarm")
+        def ring(number, frame):
+            raise error
+        signal.signal(signal.SIGALRM, ring)
+        for owner, name in ((_wire.Parser, "on_body"), (socket.socket, "recv")):
+            before = getattr(owner, name)
+            setattr(owner, name, lambda *_: signal.raise_signal(signal.SIGALRM))
+            try:
+                db.get("shop/a")
+            except Exception as raised:
+                print(raised is error)
+            setattr(owner, name, before)
+    """
+    assert run(program) == "True\nTrue\n"
+
+
+@pytest.mark.parametrize("form", ["kvraft", "kvraft.aio"])
+def test_a_signal_handler_that_closes_the_client_ends_a_wait_for_a_lock(run, form):
+    program = f"""
+        import kvraft.aio, logging
+        logging.disable()
+        db = {form}.connect(timeout=60)
+        signal.signal(signal.SIGALRM, lambda *_: db.close())
+        with kvraft.connect(timeout=60).lock("shop/l", ttl=600):
+            from kvraft import _async, _sync
+            _async.leases._WAITER_SILENCE_MAX = _sync.leases._WAITER_SILENCE_MAX = 600
+            signal.alarm(1)
+            lock = db.lock("shop/l", ttl=600)
+            try:
+                lock.__enter__() if isinstance(lock, kvraft.Lock) else asyncio.run(lock.__aenter__())
+            except kvraft.Error as error:
+                print(error.code)
+    """
+    assert run(program) == "Closed\n"
+
+
+def test_a_fork_waits_for_the_handshake_of_another_thread_and_its_child_has_its_own_context(run):
+    program = """
+        import ssl
+        db, inside, steps = kvraft.connect(timeout=60), threading.Event(), []
+        shake = ssl.SSLObject.do_handshake
+        def slowly(tls):
+            steps.append(tls.context)
+            if not inside.is_set():
+                inside.set()
+                time.sleep(0.3)
+                steps.append("left")
+            shake(tls)
+        ssl.SSLObject.do_handshake = slowly
+        (thread := threading.Thread(target=db.get, args=["shop/a"])).start()
+        inside.wait()
+        if os.fork() == 0:
+            db.get("shop/a")
+            print("left" in steps, steps[-1] is not steps[0], flush=True)
+            os._exit(0)
+        os.wait()
+        thread.join()
+    """
+    assert run(program, "-Wignore::DeprecationWarning") == "True True\n"
+
+
+PATCHES = {
+    "gevent": "import gevent as green, gevent.monkey; gevent.monkey.patch_all()",
+    "eventlet": "import eventlet as green; green.monkey_patch()",
+}
+
+
+@pytest.mark.parametrize("patch", PATCHES)
+def test_a_client_from_before_a_patch_serves_green_threads_and_a_timeout_leaves_no_lease(run, patch):
+    program = f"""
+        import logging
+        logging.disable()
+        db, turns = kvraft.connect(timeout=60), []
+        db.get("shop/a")
+        {PATCHES[patch]}
+        def work():
+            with db.lock("shop/l", wait=30):
+                turns.append("in")
+                time.sleep(0.2)
+                turns.append("out")
+        for each in [green.spawn(work) for _ in range(2)]:
+            each.get() if hasattr(each, "get") else each.wait()
+        start = threading.Thread.start
+        def start_and_wait(thread):
+            start(thread)
+            with green.Timeout(0.01):
+                time.sleep(60)
+        threading.Thread.start, lock = start_and_wait, db.lock("shop/l", ttl=600)
+        try:
+            lock.__enter__()
+        except green.Timeout:
+            print(*turns, lock.lost)
+    """
+    assert run(program, "-Wignore") == "in out in out True\n"
+
+
+def test_a_dropped_client_closes_its_sockets(run):
+    program = """
+        import kvraft.aio
+        count = lambda: len(os.listdir("/proc/self/fd"))
+        async def main():
+            before = count()
+            for _ in range(3):
+                kvraft.connect(timeout=60).get("shop/a")
+                await kvraft.aio.connect(timeout=60).get("shop/a")
+            gc.collect()
+            await asyncio.sleep(0.01)
+            print(count() - before)
+        import gc
+        asyncio.run(main())
+    """
+    assert run(program, "-Werror") == "0\n"

@@ -1,10 +1,10 @@
-"""What both runtimes share: an answer, the ways to get none, and the clock."""
+"""What both forms share: an answer, the ways to get none, the limits of a wait, and the clock."""
 
-import contextlib
 import json
 import socket
 import sys
 import time
+import traceback
 from typing import Any, NamedTuple
 
 from ._errors import Error, error_of
@@ -22,24 +22,24 @@ class Response(NamedTuple):
     def error(self) -> Error:
         try:
             return error_of(self.json()["error"])
-        except ValueError, KeyError, TypeError:
+        except (ValueError, KeyError, TypeError) as error:
+            reraise_from_handler(error)
             return Error(f"a proxy has answered with status {self.status}", "Unreachable", "unknown")
 
 
 class NoAnswer(Exception):
-    """The request may have reached the server."""
+    """The attempt has failed in a way that another one may not."""
 
 
 class TimedOut(NoAnswer):
     """The server is silent."""
 
+    def __init__(self) -> None:
+        super().__init__("timed out")
 
-class NotSent(NoAnswer):
-    """No byte of the request has left."""
 
-
-class Unusable(NotSent):
-    """The server's certificate or protocol is wrong, so waiting does not help."""
+class Unusable(NoAnswer):
+    """The server's certificate, protocol or cluster is wrong, so waiting does not help."""
 
 
 NOT_HTTP = (
@@ -47,18 +47,37 @@ NOT_HTTP = (
     "setting protocols, or else an http:// URL with the port of the setting http"
 )
 
-
 PIECE_BYTES = 64 * 1024
 """A body is sent in pieces, and each piece that leaves is a sign of life."""
 
+type Address = tuple[Any, ...]
+"""An IP address and a port, as `getaddrinfo` gives them."""
 
-def limit_unsent(connected: socket.socket) -> None:
-    """Otherwise the kernel takes megabytes at once, and a slow upload looks like a silent server."""
+
+def reraise_from_handler(error: BaseException) -> None:
+    """Raises `error` if it comes from a signal handler of the program, which may raise any class.
+
+    Python gives a handler the frame that it interrupts, which is the one before it in the traceback.
+    """
+    caller = None
+    for frame, _ in traceback.walk_tb(error.__traceback__):
+        values = list(frame.f_locals.values())
+        values += [each for value in values if type(value) is tuple for each in value]
+        if caller is not None and any(value is caller for value in values):
+            raise error
+        caller = frame
+
+
+def tune(connected: socket.socket) -> None:
+    """Without a limit, the kernel takes megabytes at once, and a slow upload looks like a silent server."""
     # Some builds of Python lack the name of this option, although their kernel has it.
     option = getattr(socket, "TCP_NOTSENT_LOWAT", {"linux": 25, "darwin": 0x201}.get(sys.platform))
-    if option is not None:
-        with contextlib.suppress(OSError):
+    try:
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if option is not None:
             connected.setsockopt(socket.IPPROTO_TCP, option, PIECE_BYTES)
+    except OSError as error:
+        reraise_from_handler(error)
 
 
 class Limits(NamedTuple):
@@ -69,7 +88,7 @@ class Limits(NamedTuple):
     def next_wait(self) -> float:
         left = self.deadline - now()
         if left <= 0:
-            raise TimedOut("timed out")
+            raise TimedOut
         return min(self.patience, left)
 
 
@@ -77,4 +96,6 @@ def now() -> float:
     """A monotonic clock that also runs while the machine sleeps, as the servers' clocks do meanwhile."""
     if sys.platform == "linux":
         return time.clock_gettime(time.CLOCK_BOOTTIME)
+    if sys.platform == "darwin":
+        return time.clock_gettime(time.CLOCK_MONOTONIC)
     return time.monotonic()

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 from urllib.parse import parse_qsl, unquote
 
+from ._wire import tls_context
+
 _URL = re.compile(r"(kvrafts?|https?)://(?:([^@/?]*)@)?([^@/?]+)/?(?:\?([^@]*))?", re.IGNORECASE)
 _SERVER = re.compile(r"(?:\[([0-9a-f:.]+(?:%[\w.-]+)?)\]|([\w.-]+))(?::(\d{1,5}))?", re.IGNORECASE | re.ASCII)
 _DEFAULT_PORTS = {"kvraft": 5001, "kvrafts": 5001, "http": 80, "https": 443}
@@ -28,11 +30,11 @@ class Url:
     """The trusted certificates in DER. Empty for the public CAs, and None without TLS."""
     has_main_ports: bool
 
-    def tls_context(self) -> ssl.SSLContext | None:
-        if self.authorities is None:
-            return None
+    def check_authorities(self) -> None:
+        """Each process makes its own context later, at its first connection."""
         try:
-            return ssl.create_default_context(cadata=b"".join(self.authorities) or None)
+            if self.authorities:
+                tls_context(self.authorities)
         except ssl.SSLError:
             raise _invalid("its ca is no certificate; copy the whole URL") from None
 

@@ -73,6 +73,21 @@ def json_bytes(value: Any) -> bytes:
     return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
 
 
+def check_names(value: Any) -> None:
+    """JSON writes the keys 7 and "7" of a dict alike, and its readers differ in which of the two they keep."""
+    if isinstance(value, dict):
+        for name in value:
+            if not isinstance(name, str) and (text := json.dumps(name)) in value:
+                raise ValueError(
+                    f"Cannot store a dict with both keys {name!r} and {text!r} as JSON; use only a str"
+                )
+    for part in (
+        value.values() if isinstance(value, dict) else value if isinstance(value, list | tuple) else ()
+    ):
+        if isinstance(part, dict | list | tuple):
+            check_names(part)
+
+
 def seconds_of(name: str, duration: Duration, least: float = 0.001) -> float:
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
     if isinstance(seconds, bool) or not isinstance(seconds, int | float):

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Self
 
 from .. import _statements as statements
+from .._entry import Entry
 from .._errors import Error, LeaseLost, LockLost
 from .._http import now
 from .._records import field_bytes, record_of_headers
@@ -24,8 +25,9 @@ _WAITER_SILENCE_MAX = 10
 class Lease:
     """Its keys are deleted when the with statement ends, or `ttl` seconds after the process has died."""
 
-    def __init__(self, cluster: Cluster, ttl: float) -> None:
+    def __init__(self, cluster: Cluster, ttl: float, entry: Entry | None = None) -> None:
         self.ttl = ttl
+        self._entry = entry
         self._cluster = cluster
         self._patience = min(FIRST_ATTEMPT, ttl / 6)
         self._id: str | None = None
@@ -46,6 +48,10 @@ class Lease:
     @property
     def lost(self) -> bool:
         """True for good once nine tenths of the TTL have passed since the last confirmed renewal was sent."""
+        return self._has_run_out or self._cluster.is_closed
+
+    @property
+    def _has_run_out(self) -> bool:
         if now() >= self._lost_at:
             self._lost_at = -math.inf
         return self._lost_at == -math.inf
@@ -54,16 +60,30 @@ class Lease:
         """Returns `lost`, as soon as that is true, or after `timeout` seconds."""
         deadline = now() + timeout
         while not self.lost and now() < deadline:
-            await self._ended.wait(max(0, min(self._lost_at, deadline) - now()))
+            # Timers stop while the machine sleeps, so look at the clock each second.
+            await self._cluster.pool.wait(self._ended, min(1, min(self._lost_at, deadline) - now()))
         return self.lost
 
     async def __aenter__(self) -> Self:
-        if self._id is not None:
-            raise ValueError("Cannot enter a lease or a lock twice; ask the client for a new one")
+        assert self._entry is not None
+        self._entry.claim()
+        try:
+            await self._start()
+        except BaseException:
+            await self._abandon(self._entry)
+            raise
+        return self
+
+    async def _start(self) -> None:
+        """The caller must revoke the lease after any exception, which may come when the renewals already run."""
         self._pid = os.getpid()
         self._lost_at = await self._grant() + 0.9 * self.ttl
         self._renewals = Background(self._keep_alive)
-        return self
+
+    async def _abandon(self, entry: Entry) -> None:
+        if self._id is None:
+            entry.release()
+        await self.revoke()
 
     async def __aexit__(self, *_: object) -> None:
         await self.revoke()
@@ -73,7 +93,7 @@ class Lease:
         deadline = now() + self._cluster.timeout
         while True:
             sent_at = now()
-            request = Request("POST", "/v1/leases", {"ttl": ttl_text(self.ttl)}, is_write=True)
+            request = Request("POST", "/v1/leases", {"ttl": ttl_text(self.ttl)}, is_write=True, lane="starts")
             self._id = (await self._cluster.call(request, deadline - now())).json()["id"]
             # A grant that has waited for an election says too little about when the lease ends.
             if now() - sent_at <= self.ttl / 3:
@@ -83,15 +103,16 @@ class Lease:
 
     async def revoke(self) -> None:
         """Ends the lease. If no server answers, it expires instead. In a child of a fork, this does nothing."""
-        if self._pid == os.getpid() and self._renewals is not None and not self._is_revoked:
+        if self._pid == os.getpid() and self._id is not None and not self._is_revoked:
             self._end()
-            self._renewals.cancel()
+            if self._renewals is not None:
+                self._renewals.cancel()
             await finish(self._revoke)
 
     async def _revoke(self) -> None:
         try:
             self._is_revoked = True
-            request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True)
+            request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True, lane="starts")
             await self._cluster.call(request, min(self.ttl, self._cluster.timeout))
         except LeaseLost:
             pass
@@ -106,7 +127,9 @@ class Lease:
         if self._lock_key is None:
             return
         key, fence = self._lock_key
-        request = Request("GET", f"/v1/kv/{key.hex()}", {"encoding": "hex"}, patience=self._patience)
+        request = Request(
+            "GET", f"/v1/kv/{key.hex()}", {"encoding": "hex"}, patience=self._patience, lane="renewals"
+        )
         try:
             found = await self._cluster.call(request, timeout)
             if record_of_headers(key, found.body, found.headers).created == fence:
@@ -130,24 +153,28 @@ class Lease:
             return {}
 
         await self._cluster.call(
-            Request("POST", f"/v1/leases/{self.id}/renew", note_attempt, patience=self._patience), timeout
+            Request(
+                "POST", f"/v1/leases/{self.id}/renew", note_attempt, patience=self._patience, lane="renewals"
+            ),
+            timeout,
         )
         return sent_at
 
     async def _keep_alive(self) -> None:
         try:
-            while (
-                not await self._ended.wait(max(0, self._lost_at - 0.6 * self.ttl - now())) and not self.lost
-            ):
+            pool = self._cluster.pool
+            while not await pool.wait(self._ended, self._lost_at - 0.6 * self.ttl - now()) and not self.lost:
                 sent_at = await self._renew(self._lost_at - now())
                 if not self.lost:
                     self._lost_at = sent_at + 0.9 * self.ttl
                     await self._check_lock_key(self._lost_at - now())
         except Error as error:
-            if not self._ended.is_set():
+            if not self._ended.is_set and not self._cluster.is_closed:
                 _log.warning("The lease %s is lost: %s", self.id, error)
         finally:
-            self._end()
+            # After the end of the client, a lock still excludes others until its time has run out.
+            if not self._cluster.is_closed:
+                self._end()
 
 
 class Lock:
@@ -162,6 +189,7 @@ class Lock:
         self._key = b""
         # A delayed request could take the lock again after its release, unless its lease ends with it.
         self._lease = Lease(cluster, ttl)
+        self._entry = Entry("lock")
         self._pid = os.getpid()
 
     @property
@@ -180,17 +208,19 @@ class Lock:
         return statements.compare("created", self._key, "=", operand=self.fence)
 
     async def __aenter__(self) -> Self:
+        self._entry.claim()
         self._pid, deadline = os.getpid(), now() + self._wait
-        await self._lease.__aenter__()
         try:
+            await self._lease._start()
             while not await self._acquire(deadline):
                 if self._lease.lost:
                     await self._lease.revoke()
-                    self._lease = await Lease(self._cluster, self._lease.ttl).__aenter__()
+                    self._lease = Lease(self._cluster, self._lease.ttl)
+                    await self._lease._start()
+            self._lease._lock_key = (self._key, self.fence)
         except BaseException:
-            await self._lease.revoke()
+            await self._lease._abandon(self._entry)
             raise
-        self._lease._lock_key = (self._key, self.fence)
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -201,7 +231,7 @@ class Lock:
             await self._lease.revoke()
 
     async def _check_held(self) -> None:
-        if self.lost:
+        if self._lease._has_run_out:
             raise LockLost("The lock was lost while it was in use", "LockLost", "not-done")
         try:
             await self._lease._check_lock_key(min(self._lease._lost_at - now(), self._cluster.timeout))
@@ -215,7 +245,7 @@ class Lock:
         query: Query = {"encoding": "hex", "lease": self._lease.id, "holder": f"%{holder.hex('%')}"}
         left: Callable[[], float] = lambda: min(_WAIT_MAX, max(0, deadline - now()))  # noqa: E731
         request = Request("POST", self._path, lambda: query | {"wait": f"{math.ceil(left() * 1000)}ms"})
-        request.patience, request.waits = _WAITER_SILENCE_MAX, True
+        request.patience, request.lane, request.waits = _WAITER_SILENCE_MAX, "starts", True
         try:
             held = (await self._cluster.call(request, left() + self._cluster.timeout)).json()
         except LeaseLost:
@@ -237,19 +267,23 @@ class Registration:
         self._is_free = statements.missing(key)
         self._key, self._value = key, bytes_of(value)
         self._lease = Lease(cluster, ttl)
+        self._entry = Entry("register")
         self._stopped = Signal()
         self._pid = os.getpid()
         self._keeper: Background | None = None
 
     async def __aenter__(self) -> Self:
+        self._entry.claim()
         self._pid = os.getpid()
-        await self._lease.__aenter__()
         try:
+            await self._lease._start()
             await self._put([])
+            self._keeper = Background(self._keep)
         except BaseException:
-            await self._lease.revoke()
+            if self._lease._id is not None:
+                self._stopped.set()
+            await self._lease._abandon(self._entry)
             raise
-        self._keeper = Background(self._keep)
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -262,14 +296,22 @@ class Registration:
     async def _put(self, when: list[dict[str, object]]) -> None:
         then = [statements.put(self._key, self._value, lease=self._lease).fields]
         await self._cluster.call(
-            Request("POST", "/v1/txn", body=json_bytes({"if": when, "then": then}), is_write=True)
+            Request(
+                "POST", "/v1/txn", body=json_bytes({"if": when, "then": then}), is_write=True, lane="starts"
+            )
         )
 
     async def _keep(self) -> None:
+        logged = None
         try:
-            while not await self._stopped.wait(self._lease.ttl / 3) and not self._cluster.is_closed:
-                with contextlib.suppress(Error):
+            while not await self._cluster.pool.wait(self._stopped, self._lease.ttl / 3):
+                try:
                     await self._restore()
+                    logged = None
+                except Error as error:
+                    if error.code != logged and not self._stopped.is_set and not self._cluster.is_closed:
+                        _log.warning("A registration is delayed, and will be retried: %s", error)
+                    logged = error.code
         finally:
             # The with statement may have ended during the grant of a new lease.
             if self._keeper is None:
@@ -279,9 +321,11 @@ class Registration:
         """Writes the key again if it is gone. While another process has taken it over, it stays that one's."""
         if self._lease.lost:
             await self._lease.revoke()
-            self._lease = await Lease(self._cluster, self._lease.ttl).__aenter__()
+            self._lease = Lease(self._cluster, self._lease.ttl)
+            await self._lease._start()
         try:
-            await self._cluster.call(Request("GET", f"/v1/kv/{key_hex(self._key)}", {"encoding": "hex"}))
+            request = Request("GET", f"/v1/kv/{key_hex(self._key)}", {"encoding": "hex"}, lane="starts")
+            await self._cluster.call(request)
         except Error as error:
             if error.code != "ErrNoKey":
                 raise

@@ -2,97 +2,69 @@
 
 import asyncio
 import contextlib
-import math
 import os
-import ssl
+import socket
 from collections.abc import AsyncGenerator, Callable, Coroutine
+from typing import Any, cast
 
-import httptools
-
-from .._http import (
-    NOT_HTTP,
-    PIECE_BYTES,
-    Limits,
-    NoAnswer,
-    NotSent,
-    Response,
-    TimedOut,
-    Unusable,
-    limit_unsent,
-    now,
-)
-from .._session import Session
+from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, reraise_from_handler, tune
 from .._url import Server
 
-sleep = asyncio.sleep
 Cancelled = asyncio.CancelledError
 
-_STREAM_BYTES_MAX = 256 * 1024
+_UNREAD_BYTES_MAX = 256 * 1024
 
 
-class Connection(asyncio.Protocol):
-    """Carries one request at a time, and never reconnects."""
+async def resolve(server: Server, timeout: float) -> list[Address]:
+    try:
+        try:
+            # An IP address needs no thread of the loop's executor, which the program may keep busy.
+            found = socket.getaddrinfo(*server, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
+        except socket.gaierror:
+            async with asyncio.timeout(timeout):
+                found = await asyncio.get_running_loop().getaddrinfo(*server, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError) as error:
+        reraise_from_handler(error)
+        raise (TimedOut() if isinstance(error, TimeoutError) else NoAnswer(error)) from None
+    return [each[4] for each in found]
 
-    def __init__(self, server: Server, tls: ssl.SSLContext | None) -> None:
-        self.server = server
-        self.session: Session | None = None
-        self._tls = tls
+
+def _settle(future: asyncio.Future[bool], result: bool) -> None:
+    if not future.done():
+        future.set_result(result)
+
+
+async def _await_settled(future: asyncio.Future[bool], timeout: float) -> bool:
+    timer = future.get_loop().call_later(max(0, timeout), _settle, future, False)
+    try:
+        return await future
+    finally:
+        timer.cancel()
+
+
+class Socket(asyncio.Protocol):
+    def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._pid = os.getpid()
+        self._dial: asyncio.Task[Any] | None = None
         self._transport: asyncio.Transport | None = None
-        self._parser = httptools.HttpResponseParser(self)
-        self._failure: NoAnswer | None = None
-        self._waiter: asyncio.Future[None] | None = None
-        self._headers: dict[str, str] = {}
-        self._body = bytearray()
-        self._status = 0
-        self._is_complete = False
-        self._streams = False
+        self._failure: BaseException | None = None
+        self._waiter: asyncio.Future[bool] | None = None
+        self._unread = bytearray()
         self._is_full = False
-        self._moved_at = now()
         self._closer = self._close_with_loop()
 
-    @property
-    def is_reusable(self) -> bool:
-        return self._failure is None and self._loop is asyncio.get_running_loop()
-
-    async def request(
-        self, method: str, target: str, headers: dict[str, str], body: bytes, limits: Limits, streams: bool
-    ) -> Response:
-        """With `streams`, the body of a successful answer is left to `read`."""
-        transport = self._transport or await self._connect(limits.next_wait())
-        self._headers, self._status, self._is_complete, self._streams = {}, 0, False, streams
-        lines = "".join([f"{name}: {text}\r\n" for name, text in headers.items()])
-        head = (
-            f"{method} {target} HTTP/1.1\r\nHost: {self.server}\r\nContent-Length: {len(body)}\r\n{lines}\r\n"
-        )
-        self._moved_at = now()
-        transport.write(head.encode() + body[:PIECE_BYTES])
-        for at in range(PIECE_BYTES, len(body), PIECE_BYTES):
-            while self._is_full and not self._is_complete:
-                await self._await_progress(limits)
-            if self._is_complete or transport.is_closing():
-                self._fail(NoAnswer("it has not taken the whole request"))
-                break
-            transport.write(body[at : at + PIECE_BYTES])
-        while not self._is_complete and not (streams and self._status == 200):
-            await self._await_progress(limits)
-        return Response(self._status, self._headers, b"" if streams and self._status == 200 else self._take())
-
-    async def _connect(self, timeout: float) -> asyncio.Transport:
-        try:
-            async with asyncio.timeout(timeout):
-                self._transport, _ = await self._loop.create_connection(
-                    lambda: self, *self.server, ssl=self._tls
-                )
-        except ssl.SSLCertVerificationError as error:
-            raise Unusable(f"its certificate is refused: {error.verify_message}") from None
-        except OSError as error:
-            raise NotSent(str(error) or "timed out") from None
-        limit_unsent(self._transport.get_extra_info("socket"))
-        self._transport.set_write_buffer_limits(PIECE_BYTES)
+    async def connect(self, address: Address, timeout: float) -> None:
+        host = f"{address[0]}%{address[3]}" if len(address) == 4 and address[3] else address[0]
         await anext(self._closer, None)
-        return self._transport
+        dial = self._dial = asyncio.create_task(self._loop.create_connection(lambda: self, host, address[1]))
+        dial.add_done_callback(self._dialled)
+        await self._await(lambda: dial.done() and self._failure is None and self._transport, timeout)
+
+    def _dialled(self, dial: asyncio.Task[Any]) -> None:
+        if not dial.cancelled() and dial.exception() is not None:
+            self.connection_lost(dial.exception())
+        self._wake()
 
     async def _close_with_loop(self) -> AsyncGenerator[None]:
         """Only its loop can close a socket, and only generators are told that asyncio.run ends."""
@@ -101,91 +73,87 @@ class Connection(asyncio.Protocol):
         finally:
             self.close()
 
-    async def read(self, patience: float) -> bytes:
-        """Returns the next bytes of a stream, or none at its end. A cancellation loses nothing."""
+    @property
+    def is_quiet(self) -> bool:
+        """Whether this caller can use the socket, and neither bytes nor their end wait to be received."""
+        return self._failure is None and not self._unread and self._loop is asyncio.get_running_loop()
+
+    async def send(self, data: bytes, timeout: float) -> None:
         assert self._transport is not None
-        while not self._body and not self._is_complete:
-            if self._failure is None and not self._transport.is_reading():
-                self._moved_at = now()
-                self._transport.resume_reading()
-            await self._await_progress(Limits(patience, math.inf))
-        return self._take()
+        if self._is_full:
+            await self._await(lambda: not self._is_full, timeout)
+        if self._transport.is_closing():
+            raise self._failure or NoAnswer("it has closed the connection")
+        self._transport.write(data)
 
-    def _take(self) -> bytes:
-        return self._body.take_bytes()
+    async def receive(self, timeout: float) -> bytes:
+        """A cancellation loses nothing."""
+        assert self._transport is not None
+        await self._await(self._unread.__len__, timeout)
+        if len(self._unread) > _UNREAD_BYTES_MAX and not self._transport.is_closing():
+            self._transport.resume_reading()
+        return self._unread.take_bytes()
 
-    async def _await_progress(self, limits: Limits) -> None:
-        if self._failure is not None:
-            raise self._failure
-        limits.next_wait()
-        self._waiter = self._loop.create_future()
-        moved_at = self._moved_at
-        left = min(moved_at + limits.patience, limits.deadline) - now()
-        timer = self._loop.call_later(left, self._wake)
-        try:
-            await self._waiter
-        finally:
-            timer.cancel()
-        # Bytes that have arrived count, also if the program has blocked the loop since.
-        if self._moved_at == moved_at and now() >= moved_at + limits.patience:
-            raise TimedOut("timed out")
+    async def _await(self, is_ready: Callable[[], object], timeout: float) -> None:
+        # Bytes that have arrived count, also if the program has blocked the loop until after the timeout.
+        is_in_time = True
+        while not is_ready():
+            if self._failure is not None:
+                raise self._failure
+            if not is_in_time:
+                raise TimedOut
+            self._waiter = self._loop.create_future()
+            is_in_time = await _await_settled(self._waiter, timeout)
 
     def _wake(self) -> None:
-        if self._waiter is not None and not self._waiter.done():
-            self._waiter.set_result(None)
+        if self._waiter is not None:
+            _settle(self._waiter, True)
 
-    def _fail(self, failure: NoAnswer) -> None:
-        self._failure = self._failure or failure
-        self._wake()
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._transport.set_write_buffer_limits(PIECE_BYTES)
+        tune(transport.get_extra_info("socket"))
 
     def pause_writing(self) -> None:
         self._is_full = True
 
     def resume_writing(self) -> None:
-        self._is_full, self._moved_at = False, now()
+        self._is_full = False
         self._wake()
 
     def data_received(self, data: bytes) -> None:
-        self._moved_at = now()
-        try:
-            self._parser.feed_data(data)
-        except httptools.HttpParserError as error:
-            self._fail(NoAnswer(error) if self._status else Unusable(NOT_HTTP))
-        if self._streams and len(self._body) > _STREAM_BYTES_MAX and self._transport is not None:
+        self._unread += data
+        if len(self._unread) > _UNREAD_BYTES_MAX and self._transport is not None:
             self._transport.pause_reading()
         self._wake()
 
-    def connection_lost(self, error: Exception | None) -> None:
-        self._fail(NoAnswer(error or "it has closed the connection"))
-        # The garbage collector would start a task for this, on a loop that may never run again.
-        with contextlib.suppress(StopIteration):
-            self._closer.aclose().send(None)
-
-    def on_header(self, name: bytes, text: bytes) -> None:
-        self._headers[name.decode("latin-1").lower()] = text.decode("latin-1")
-
-    def on_headers_complete(self) -> None:
-        self._status = self._parser.get_status_code()
-
-    def on_body(self, body: bytes) -> None:
-        self._body += body
-
-    def on_message_complete(self) -> None:
-        self._is_complete = True
-        if not self._parser.should_keep_alive():
-            self._fail(NoAnswer("it has closed the connection"))
-
-    def interrupt(self) -> None:
-        """Ends a request or a read that waits in another task."""
+    def connection_lost(self, error: BaseException | None) -> None:
+        try:
+            if error is not None:
+                reraise_from_handler(error)
+            self._failure = self._failure or NoAnswer(error or "it has closed the connection")
+        except Exception as raised:
+            self._failure = raised
         self.close()
 
-    def close(self) -> None:
+    def interrupt(self) -> None:
+        """Ends a wait from another task, another thread or a signal handler."""
         # In a child of a fork, the socket and the loop's poller are the parent's too.
-        if os.getpid() != self._pid or self._loop.is_closed():
-            return
-        self._fail(NoAnswer("the connection was closed"))
+        if os.getpid() == self._pid and not self._loop.is_closed():
+            self._loop.call_soon_threadsafe(self.close)
+
+    def close(self) -> None:
+        if os.getpid() != self._pid or asyncio._get_running_loop() is not self._loop:
+            return self.interrupt()
+        self._failure = self._failure or NoAnswer("the connection was closed")
+        self._wake()
+        if self._dial is not None:
+            self._dial.cancel()
         if self._transport is not None:
             self._transport.abort()
+        # The garbage collector would start a task for this, on a loop that may never run again.
+        with contextlib.suppress(StopIteration, RuntimeError):
+            self._closer.aclose().send(None)
 
 
 async def finish(run: Callable[[], Coroutine[None, None, None]]) -> None:
@@ -226,22 +194,27 @@ class Resumable:
 
 
 class Signal:
-    """Set once, and awaited by any number of tasks."""
+    """Set once, and awaited by any number of tasks. Another thread or a signal handler may set it."""
+
+    __slots__ = ("_waiters", "is_set")
 
     def __init__(self) -> None:
-        self._event = asyncio.Event()
+        self.is_set = False
+        self._waiters: list[asyncio.Future[bool]] = []
 
     def set(self) -> None:
-        self._event.set()
-
-    def is_set(self) -> bool:
-        return self._event.is_set()
+        self.is_set = True
+        for waiter in self._waiters.copy():
+            if not waiter.get_loop().is_closed():
+                waiter.get_loop().call_soon_threadsafe(_settle, waiter, True)
 
     async def wait(self, timeout: float) -> bool:
+        waiter = asyncio.get_running_loop().create_future()
+        self._waiters.append(waiter)
         try:
-            return await asyncio.wait_for(self._event.wait(), timeout)
-        except TimeoutError:
-            return False
+            return self.is_set or await _await_settled(waiter, timeout) or self.is_set
+        finally:
+            self._waiters.remove(waiter)
 
 
 class Background:

@@ -9,6 +9,7 @@ from urllib.parse import parse_qsl
 
 from .. import _statements as statements
 from .._digits import dump_with_digits, load_with_digits
+from .._entry import Entry
 from .._errors import Conflict, Error, LockLost
 from .._http import Response, now
 from .._records import Record, TxnResult, field_bytes, record_of, record_of_headers, result_of
@@ -20,6 +21,7 @@ from .._values import (
     Query,
     Value,
     bytes_of,
+    check_names,
     json_bytes,
     key_hex,
     prefix_hex,
@@ -29,23 +31,25 @@ from .._values import (
 )
 from .cluster import Cluster, Request
 from .leases import Lease, Lock, Registration
-from .runtime import sleep
 from .watch import Watch
 
 _PAGE_ROWS_MAX = 10_000
 _DELETED_KEYS_MAX = 5_000
 
 
-def connect(url: str | None = None, *, timeout: Duration = 10) -> Client:
+def connect(url: str | None = None, *, timeout: Duration = 10, connections: int = 32) -> Client:
     """Returns a client for `url`, or for KVRAFT_URL. It connects at its first call.
 
-    `timeout` is the longest time of a call, with all its attempts.
+    `timeout` is the longest time of a call, with all its attempts. At most `connections` calls run at once, and
+    further ones wait in their order.
     """
     if url is None:
         url = os.environ.get("KVRAFT_URL")
         if not url:
             raise ValueError('KVRAFT_URL is not set, or empty; "kvraft user add NAME --url" prints a URL')
-    return Client(Cluster(parse_url(url), seconds_of("timeout", timeout)))
+    parsed = parse_url(url)
+    parsed.check_authorities()
+    return Client(Cluster(parsed, seconds_of("timeout", timeout), whole("connections", connections, 1)))
 
 
 class Client:
@@ -64,7 +68,7 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Closes the idle connections. Watches and later calls fail with the code Closed."""
+        """Ends all calls, watches and waits with the code Closed. Any thread or a signal handler may call this."""
         self._cluster.close()
 
     def get(self, key: Key) -> bytes | None:
@@ -160,10 +164,12 @@ class Client:
         if_missing: bool = False,
         while_held: Lock | None = None,
     ) -> int:
-        """Like `put`. Raises ValueError for NaN and the infinities."""
+        """Like `put`. Raises ValueError for NaN, the infinities, and keys of a dict that JSON writes alike."""
+        encoded = json_bytes(value)
+        check_names(value)
         return self.put(
             key,
-            json_bytes(value),
+            encoded,
             ttl=ttl,
             lease=lease,
             if_revision=if_revision,
@@ -259,18 +265,27 @@ class Client:
             except Conflict:
                 if now() >= deadline:
                     raise
-            sleep(random.uniform(0, pause))
+            self._cluster.pause(random.uniform(0, pause))
             pause = min(2 * pause, 0.1)
 
     def modify_json(self, key: Key, change: Callable[[Any], Any], default: Any = None) -> Any:
         """Like `modify`. For a missing key, `change` gets a copy of `default`. It must return the new value."""
         initial = json_bytes(default)
+        check_names(default)
 
         def changed(value: bytes | None) -> bytes:
-            result = change(load_with_digits(initial if value is None else value))
+            given = load_with_digits(initial if value is None else value)
+            result = change(given)
             if result is None:
                 raise TypeError("Cannot modify the key: the function has returned None; return the new value")
-            return dump_with_digits(result)
+            if isinstance(given, dict | list) and not isinstance(result, dict | list | tuple):
+                raise TypeError(
+                    f"Cannot modify the key: the function has returned a {type(result).__name__} for a "
+                    f"{type(given).__name__}; return the whole new value, or store another kind with put_json"
+                )
+            encoded = dump_with_digits(result)
+            check_names(result)
+            return encoded
 
         return json.loads(self.modify(key, changed))
 
@@ -318,7 +333,7 @@ class Client:
         return Watch(self._cluster, query, None if after is None else whole("after", after, 0))
 
     def lease(self, ttl: Duration = 10) -> Lease:
-        return Lease(self._cluster, seconds_of("ttl", ttl, 0.1))
+        return Lease(self._cluster, seconds_of("ttl", ttl, 0.1), Entry("lease"))
 
     def lock(self, name: Key, *, wait: Duration | None = None, ttl: Duration = 10) -> Lock:
         """Waits for ever, or raises LockTimeout after `wait`. A holder that dies keeps the lock for `ttl`."""

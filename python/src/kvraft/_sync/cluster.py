@@ -1,24 +1,29 @@
 # Derived from ../_async/cluster.py by derive.py. Do not edit.
-"""Sends each request to a member that answers: the login, the failover and the repeats."""
+"""Sends each request until it is decided: its turn, the login, the sessions and the repeats."""
 
+import logging
 import math
 import os
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from weakref import WeakSet
+from typing import NoReturn
 
 from .._errors import Error
-from .._http import NOT_HTTP, Limits, NoAnswer, NotSent, Response, TimedOut, Unusable, now
+from .._http import Limits, NoAnswer, Response, TimedOut, Unusable, now
 from .._session import Session
-from .._url import Server, Url, parse_server
+from .._url import Url
 from .._values import Query, json_bytes
-from .runtime import Connection, sleep
+from .connection import Connection, Route
+from .pool import Lane, Pool
+from .router import Failures, NoRoute, Router
+from .runtime import Signal
 
+_log = logging.getLogger("kvraft")
 FIRST_ATTEMPT = 2.0
 _PAUSE_MAX = 0.25
 _MEMBERS_AGE_MAX = 60
-_IDLE_MAX = 128
+_OUTAGE_WARNED_AFTER = 30
 
 
 @dataclass(slots=True)
@@ -33,6 +38,7 @@ class Request:
     """A write belongs to a session, so that its repeats are applied once."""
     patience: float = FIRST_ATTEMPT
     """After this silence, the request is sent again."""
+    lane: Lane = "calls"
     waits: bool = False
     """Whether a healthy member may be silent for longer than `patience`."""
     streams: bool = False
@@ -42,178 +48,235 @@ class Request:
 class _Call:
     request: Request
     deadline: float
+    pool: Pool
+    ticket: Signal
     session: Session | None = None
     is_in_doubt: bool = False
-    silent: Connection | None = None
-    """It stays open during the next attempt, because its end would cost a lock's waiter the place in the queue."""
+    waiting: Connection | None = None
+    """The request that has a waiter's place in the queue of a lock. Its end would cost that place."""
 
 
-class _Repeat(Exception):
-    """The attempt has failed in a way that another one may not."""
+class _Again(NoAnswer):
+    """The attempt has failed, although the member is in order."""
+
+
+class _Busy(NoAnswer):
+    """The member has refused the attempt for lack of room."""
 
 
 class Cluster:
-    def __init__(self, url: Url, timeout: float) -> None:
+    def __init__(self, url: Url, timeout: float, connections: int) -> None:
         self.timeout = timeout
         self.is_closed = False
+        self.router = Router(url)
         self._url = url
-        self._tls = url.tls_context()
-        self._servers = url.servers
-        self._current = url.servers[0]
-        self._unanswered_since = math.inf
-        """The start of the first attempt that was abandoned since the current member's last answer."""
-        self._members_at = -float("inf")
-        self._id: str | None = None
+        self._connections = connections
+        self._pool = Pool(url.authorities, connections)
         self._token: str | None = None
-        self._login_until = 0.0
-        """While a login is under way, the time until which other calls wait for its token."""
         self._lease_clock = (0, now())
-        self._pid = os.getpid()
-        # Threads share this list through its atomic operations alone. A lock could be held at a fork.
-        self._idle: list[Connection] = []
-        self._streams: WeakSet[Connection] = WeakSet()
+        self._outage_since: float | None = None
+        """Since when watches have failed to connect. Infinite once that is logged."""
 
     def __repr__(self) -> str:
         return ",".join(map(str, self._url.servers))
 
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(
+            "Cannot copy a client or send it to another process; pass the URL, and call connect() there"
+        )
+
+    @property
+    def pool(self) -> Pool:
+        if self._pool.pid != os.getpid():
+            self._pool = Pool(self._url.authorities, self._connections)
+            self._pool.is_closed = self.is_closed
+        return self._pool
+
     def close(self) -> None:
         self.is_closed = True
-        idle, self._idle = self._idle, []
-        for connection in idle:
-            connection.close()
-        for connection in self._streams:
-            connection.interrupt()
+        self.pool.close()
+
+    def pause(self, seconds: float) -> None:
+        """Ends early if the client is closed."""
+        self.pool.wait(Signal(), seconds)
 
     def call(self, request: Request, timeout: float | None = None) -> Response:
         response, connection = self.open(request, timeout)
-        self._keep(connection)
+        self._pool.keep(connection)
         return response
 
     def open(self, request: Request, timeout: float | None = None) -> tuple[Response, Connection]:
         """Repeats the request until it is decided. The caller gets the connection of the successful answer."""
-        call = _Call(request, now() + (self.timeout if timeout is None else timeout))
-        failures: dict[Server, Exception] = {}
-        attempts = 0
+        pool, router = self.pool, self.router
+        call = _Call(request, now() + (self.timeout if timeout is None else timeout), pool, Signal())
+        lane = pool.lanes[request.lane]
+        failures: Failures = {}
+        attempts, has_turn, has_queued, is_hopeless = 0, False, False, False
         try:
             while not self.is_closed and now() < call.deadline:
-                server = self._current
+                if not has_turn:
+                    has_queued = not lane.join(call.ticket)
+                    if has_queued and not pool.wait(call.ticket, call.deadline - now()):
+                        break
+                    has_turn = True
+                    continue
+                route = router.route
+                factor = 2 ** min(attempts // len(router.servers), 4)
                 try:
-                    return self._attempt(call, server, attempts // len(self._servers))
-                except (NoAnswer, _Repeat) as failure:
+                    route = route or router.find(
+                        pool, Limits(FIRST_ATTEMPT * min(factor, 4), call.deadline), failures
+                    )
+                    return self._attempt(call, route, factor)
+                except NoRoute:
+                    attempts += 1
+                except NoAnswer as failure:
+                    assert route is not None
+                    attempts += not isinstance(failure, _Again)
                     # An attempt that the deadline has cut short says less than the one before.
-                    if server not in failures or now() < call.deadline:
-                        failures[server] = failure
-                    if not (request.waits and call.silent):
-                        self.leave(server)
-                if all(isinstance(failures.get(each), Unusable) for each in self._servers):
+                    if route.server not in failures or now() < call.deadline:
+                        failures[route.server] = failure
+                if request.waits:
+                    lane.leave(call.ticket)
+                    call.ticket, has_turn = Signal(), False
+                if request.streams:
+                    self._note_outage(failures)
+                if is_hopeless := router.is_replaced or all(
+                    isinstance(failures.get(each), Unusable) for each in router.servers
+                ):
                     break
-                attempts += 1
-                if attempts >= len(self._servers):
-                    pause = min(_PAUSE_MAX, 0.01 * 2 ** min(attempts, 8), max(0, call.deadline - now()))
-                    sleep(pause * random.uniform(0.5, 1))
+                if attempts > 1:
+                    pause = min(_PAUSE_MAX, 0.01 * 2 ** min(attempts, 8), call.deadline - now())
+                    self.pause(pause * random.uniform(0.5, 1))
         finally:
-            if call.silent is not None:
-                call.silent.close()
-        code = "Closed" if self.is_closed else "Deadline" if now() >= call.deadline else "Unreachable"
-        why = "; ".join(f"{server}: {failure}" for server, failure in failures.items())
-        if self.is_closed:
-            why = "the client is closed"
+            lane.leave(call.ticket)
+            if call.waiting is not None:
+                call.waiting.close()
+        code = "Closed" if self.is_closed else "Unreachable" if is_hopeless else "Deadline"
+        why = "the client is closed" if self.is_closed else _text_of(failures)
         if call.is_in_doubt:
             raise Error(f"The outcome of the write is unknown: {why}", code, "unknown")
+        if not why and has_queued:
+            text = "Cannot send the call in time, because earlier calls use all connections"
+            raise Error(f"{text}; start fewer at once, or give connect() a longer timeout", code, "not-done")
         raise Error(f"Cannot reach the cluster: {why or 'the timeout is too short'}", code, "not-done")
 
-    def _attempt(self, call: _Call, server: Server, rounds: int) -> tuple[Response, Connection]:
-        request, earlier, call.silent = call.request, call.silent, None
-        patience = request.patience * (1 if request.waits else 2 ** min(rounds, 4))
-        connection, started_at = self._take(server), now()
+    def _note_outage(self, failures: Failures) -> None:
+        since = self._outage_since = self._outage_since or now()
+        if now() - since >= _OUTAGE_WARNED_AFTER:
+            self._outage_since = math.inf
+            text = "A watch has been unable to follow the cluster for %d s, and keeps trying: %s"
+            _log.warning(text, _OUTAGE_WARNED_AFTER, _text_of(failures))
+
+    def _attempt(self, call: _Call, route: Route, factor: int) -> tuple[Response, Connection]:
+        request, pool, started_at = call.request, call.pool, now()
+        limits = Limits(min(request.patience, FIRST_ATTEMPT) * factor, call.deadline)
+        connection = None
         try:
-            self._prepare(
-                connection, Limits(min(patience, FIRST_ATTEMPT * 2 ** min(rounds, 4)), call.deadline)
-            )
-            response = self._send(call, connection, Limits(patience, call.deadline))
-        except NoAnswer as failure:
-            if request.waits and isinstance(failure, TimedOut):
-                call.silent = connection
+            connection = pool.take(route, limits)
+            if self._token is None and self._url.login is not None:
+                self._log_in(pool, connection, limits)
+            if self.router.cluster_id is None or started_at - self.router.members_at >= _MEMBERS_AGE_MAX:
+                self._ask_for_members(pool, connection, limits)
+            if request.waits:
+                response, connection = self._wait(call, connection)
             else:
-                connection.close()
-            raise
+                response = self._send(call, connection, limits)
         except Error as error:
-            self._keep(connection)
+            if connection is not None:
+                pool.keep(connection)
             if call.is_in_doubt and error.outcome != "done":
                 raise Error(f"The outcome of the write is unknown: {error}", error.code, "unknown") from None
             raise
-        except BaseException:
-            connection.close()
-            # Callers that give up before an attempt does must still get away from a silent member.
-            if not request.waits and server == self._current:
-                self._unanswered_since = min(self._unanswered_since, started_at)
-                if now() - self._unanswered_since >= FIRST_ATTEMPT:
-                    self.leave(server)
+        except BaseException as failure:
+            if connection is not None and connection is not call.waiting:
+                connection.close()
+            if isinstance(failure, NoAnswer) and now() < call.deadline:
+                if not isinstance(failure, _Again):
+                    self.router.leave(route)
+            elif not request.waits:
+                self.router.note_abandoned(route, started_at, min(FIRST_ATTEMPT, self.timeout / 2))
             raise
-        finally:
-            if earlier is not None:
-                earlier.close()
-        if request.streams:
-            self._streams.add(connection)
+        self._outage_since = None
         return response, connection
 
-    def _prepare(self, connection: Connection, limits: Limits) -> None:
-        """Logs in, and learns the cluster's id, its clock and its members, as far as those are missing or old."""
-        until = min(self._login_until, limits.deadline)
-        while self._token is None and self._login_until and now() < until:
-            sleep(0.01)
-        if self._token is None and self._url.login is not None:
-            user, password = self._url.login
-            body = json_bytes({"user": user, "password": password})
-            try:
-                self._login_until = now() + limits.patience
-                answer = self._ask(connection, "POST", "/v1/login", body, limits)
-                self._token = answer.json()["token"]
-            finally:
-                self._login_until = 0.0
-        if now() - self._members_at < _MEMBERS_AGE_MAX:
-            return
+    def _wait(self, call: _Call, connection: Connection) -> tuple[Response, Connection]:
+        """Sends or repeats the request for a lock. A repeat that a member accepts takes over the waiter's place."""
+        limits, earlier = Limits(call.request.patience, call.deadline), call.waiting
+        call.pool.lanes[call.request.lane].leave(call.ticket)
+        try:
+            return self._send(call, connection, limits), connection
+        except TimedOut as failure:
+            call.waiting = connection
+            if earlier is not None:
+                earlier.close()
+            raise _Again(failure) from None
+        except _Busy:
+            if earlier is None:
+                raise
+        # The member has no room for the repeat, so the earlier request remains the one that gets the lock.
+        connection.close()
+        try:
+            response = earlier.response(limits)
+            self._check(earlier, response, self._token)
+        except NoAnswer as failure:
+            if not isinstance(failure, TimedOut):
+                call.waiting = None
+                earlier.close()
+            raise _Again(failure) from None
+        call.waiting = None
+        return response, earlier
+
+    def _log_in(self, pool: Pool, connection: Connection, limits: Limits) -> None:
+        """Concurrent calls share one login, unless that takes longer than their patience."""
+        assert self._url.login is not None
+        ticket, (user, password) = Signal(), self._url.login
+        try:
+            pool.enter(pool.logins, ticket, now() + limits.next_wait())
+            if self._token is None:
+                body = json_bytes({"user": user, "password": password})
+                self._token = (self._ask(connection, "POST", "/v1/login", body, limits)).json()["token"]
+        finally:
+            pool.logins.leave(ticket)
+
+    def _ask_for_members(self, pool: Pool, connection: Connection, limits: Limits) -> None:
+        router = self.router
+        # Other calls go on meanwhile. A failure leads to a search, after which the members are asked for again.
+        router.members_at = now()
         listed = (self._ask(connection, "GET", "/v1/members", b"", limits)).json()
-        self._id = self._id or listed["clusterId"]
-        self._members_at = now()
-        if self._url.has_main_ports:
-            members = [parse_server(member["address"], 0) for member in listed["members"]]
-            self._servers = list(dict.fromkeys([*self._url.servers, *members]))
+        router.cluster_id = router.cluster_id or listed["clusterId"]
+        members = [member["address"] for member in listed["members"]]
+        router.learn(pool, members, listed["leader"], limits.deadline)
 
     def _ask(self, connection: Connection, method: str, path: str, body: bytes, limits: Limits) -> Response:
-        token = self._token
-        target = path if self._id is None else f"{path}?cluster={self._id}"
-        try:
-            response = connection.request(method, target, self._headers(token), body, limits, False)
-        except NotSent:
-            raise
-        except NoAnswer as failure:
-            # A port that speaks only the native protocol hangs up, but so does a server that stops.
-            is_suspect = self._id is None and not isinstance(failure, TimedOut)
-            raise NotSent(f"{failure}; if this lasts, {NOT_HTTP}" if is_suspect else failure) from None
+        token, target = self._token, self.router.target(path)
+        response = connection.request(method, target, _headers_of(token), body, limits, False)
         self._check(connection, response, token if path != "/v1/login" else None)
         return response
 
     def _send(self, call: _Call, connection: Connection, limits: Limits) -> Response:
         request, token = call.request, self._token
-        headers = self._headers(token) | request.headers
+        if token is None and self._url.login is not None:
+            raise _Again("the login has ended")
+        if self.is_closed or now() >= call.deadline:
+            raise TimedOut
+        headers = _headers_of(token) | request.headers
         if request.is_write:
             if call.session is None:
                 call.session, connection.session = connection.session or self._new_session(), None
             headers["Kvraft-Session"] = call.session.header
         query = request.query() if callable(request.query) else request.query
-        target = f"{request.path}?cluster={self._id}" + "".join(
+        target = self.router.target(request.path) + "".join(
             [f"&{name}={text}" for name, text in query.items()]
         )
         try:
             response = connection.request(
                 request.method, target, headers, request.body, limits, request.streams
             )
-        except NoAnswer as failure:
-            call.is_in_doubt |= request.is_write and not isinstance(failure, NotSent)
+        except NoAnswer:
+            call.is_in_doubt |= request.is_write
             raise
-        error = None if response.status < 400 else response.error()
         if call.session is not None:
+            error = None if response.status < 400 else response.error()
             if error is None or error.outcome == "done":
                 connection.session = call.session.following()
             elif error.outcome == "unknown" or response.status == 500:
@@ -221,14 +284,13 @@ class Cluster:
             elif error.code == "ErrSessionEnded" and not call.is_in_doubt:
                 self._note_clock(response)
                 call.session = None
-                raise _Repeat(error)
+                raise NoAnswer(error)
         self._check(connection, response, token)
         return response
 
     def _check(self, connection: Connection, response: Response, token: str | None) -> None:
-        """Raises _Repeat if another attempt may succeed, and else the error of a failed request."""
-        if connection.server == self._current:
-            self._unanswered_since = math.inf
+        """Raises NoAnswer if another attempt may succeed, and else the error of a failed request."""
+        self.router.note_answer(connection.route, response)
         is_member = self._note_clock(response)
         if response.status < 400 and is_member:
             return
@@ -238,17 +300,15 @@ class Cluster:
         if response.status == 401 and token is not None:
             if self._token == token:
                 self._token = None
-            raise _Repeat(error)
-        if error.code == "WrongCluster":
-            raise Unusable(error)
+            raise NoAnswer(error)
         if error.outcome != "done" and (response.status in (500, 503) or error.outcome == "unknown"):
-            raise _Repeat(error)
+            raise (_Busy if error.code == "ErrBusy" else NoAnswer)(error)
         raise error
 
     def _note_clock(self, response: Response) -> bool:
         """Returns whether a member has answered that knows sessions."""
         cluster_id = response.headers.get("kvraft-cluster")
-        if cluster_id is not None and cluster_id == (self._id or cluster_id):
+        if cluster_id is not None and cluster_id == (self.router.cluster_id or cluster_id):
             self._lease_clock = (int(response.headers["kvraft-time"]), now())
         return cluster_id is not None
 
@@ -256,35 +316,10 @@ class Cluster:
         time_ms, at = self._lease_clock
         return Session(time_ms + int((now() - at) * 1000))
 
-    def _headers(self, token: str | None) -> dict[str, str]:
-        return {} if token is None else {"Authorization": f"Bearer {token}"}
 
-    def leave(self, server: Server) -> None:
-        servers = self._servers
-        if self._current == server:
-            self._unanswered_since = math.inf
-            self._current = servers[(servers.index(server) + 1) % len(servers) if server in servers else 0]
+def _headers_of(token: str | None) -> dict[str, str]:
+    return {} if token is None else {"Authorization": f"Bearer {token}"}
 
-    def _take(self, server: Server) -> Connection:
-        if self._pid != os.getpid():
-            self._idle = []
-            self._pid = os.getpid()
-        while True:
-            try:
-                connection = self._idle.pop()
-            except IndexError:
-                return Connection(server, self._tls)
-            session = connection.session
-            if (
-                connection.server == server
-                and (session is None or session.is_usable)
-                and connection.is_reusable
-            ):
-                return connection
-            connection.close()
 
-    def _keep(self, connection: Connection) -> None:
-        if self.is_closed or len(self._idle) >= _IDLE_MAX:
-            connection.close()
-        else:
-            self._idle.append(connection)
+def _text_of(failures: Failures) -> str:
+    return "; ".join(f"{server}: {failure}" for server, failure in failures.items())

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Self
 
 from .. import _statements as statements
+from .._entry import Entry
 from .._errors import Error, LeaseLost, LockLost
 from .._http import now
 from .._records import field_bytes, record_of_headers
@@ -25,8 +26,9 @@ _WAITER_SILENCE_MAX = 10
 class Lease:
     """Its keys are deleted when the with statement ends, or `ttl` seconds after the process has died."""
 
-    def __init__(self, cluster: Cluster, ttl: float) -> None:
+    def __init__(self, cluster: Cluster, ttl: float, entry: Entry | None = None) -> None:
         self.ttl = ttl
+        self._entry = entry
         self._cluster = cluster
         self._patience = min(FIRST_ATTEMPT, ttl / 6)
         self._id: str | None = None
@@ -47,6 +49,10 @@ class Lease:
     @property
     def lost(self) -> bool:
         """True for good once nine tenths of the TTL have passed since the last confirmed renewal was sent."""
+        return self._has_run_out or self._cluster.is_closed
+
+    @property
+    def _has_run_out(self) -> bool:
         if now() >= self._lost_at:
             self._lost_at = -math.inf
         return self._lost_at == -math.inf
@@ -55,16 +61,30 @@ class Lease:
         """Returns `lost`, as soon as that is true, or after `timeout` seconds."""
         deadline = now() + timeout
         while not self.lost and now() < deadline:
-            self._ended.wait(max(0, min(self._lost_at, deadline) - now()))
+            # Timers stop while the machine sleeps, so look at the clock each second.
+            self._cluster.pool.wait(self._ended, min(1, min(self._lost_at, deadline) - now()))
         return self.lost
 
     def __enter__(self) -> Self:
-        if self._id is not None:
-            raise ValueError("Cannot enter a lease or a lock twice; ask the client for a new one")
+        assert self._entry is not None
+        self._entry.claim()
+        try:
+            self._start()
+        except BaseException:
+            self._abandon(self._entry)
+            raise
+        return self
+
+    def _start(self) -> None:
+        """The caller must revoke the lease after any exception, which may come when the renewals already run."""
         self._pid = os.getpid()
         self._lost_at = self._grant() + 0.9 * self.ttl
         self._renewals = Background(self._keep_alive)
-        return self
+
+    def _abandon(self, entry: Entry) -> None:
+        if self._id is None:
+            entry.release()
+        self.revoke()
 
     def __exit__(self, *_: object) -> None:
         self.revoke()
@@ -74,7 +94,7 @@ class Lease:
         deadline = now() + self._cluster.timeout
         while True:
             sent_at = now()
-            request = Request("POST", "/v1/leases", {"ttl": ttl_text(self.ttl)}, is_write=True)
+            request = Request("POST", "/v1/leases", {"ttl": ttl_text(self.ttl)}, is_write=True, lane="starts")
             self._id = (self._cluster.call(request, deadline - now())).json()["id"]
             # A grant that has waited for an election says too little about when the lease ends.
             if now() - sent_at <= self.ttl / 3:
@@ -84,15 +104,16 @@ class Lease:
 
     def revoke(self) -> None:
         """Ends the lease. If no server answers, it expires instead. In a child of a fork, this does nothing."""
-        if self._pid == os.getpid() and self._renewals is not None and not self._is_revoked:
+        if self._pid == os.getpid() and self._id is not None and not self._is_revoked:
             self._end()
-            self._renewals.cancel()
+            if self._renewals is not None:
+                self._renewals.cancel()
             finish(self._revoke)
 
     def _revoke(self) -> None:
         try:
             self._is_revoked = True
-            request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True)
+            request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True, lane="starts")
             self._cluster.call(request, min(self.ttl, self._cluster.timeout))
         except LeaseLost:
             pass
@@ -107,7 +128,9 @@ class Lease:
         if self._lock_key is None:
             return
         key, fence = self._lock_key
-        request = Request("GET", f"/v1/kv/{key.hex()}", {"encoding": "hex"}, patience=self._patience)
+        request = Request(
+            "GET", f"/v1/kv/{key.hex()}", {"encoding": "hex"}, patience=self._patience, lane="renewals"
+        )
         try:
             found = self._cluster.call(request, timeout)
             if record_of_headers(key, found.body, found.headers).created == fence:
@@ -131,22 +154,28 @@ class Lease:
             return {}
 
         self._cluster.call(
-            Request("POST", f"/v1/leases/{self.id}/renew", note_attempt, patience=self._patience), timeout
+            Request(
+                "POST", f"/v1/leases/{self.id}/renew", note_attempt, patience=self._patience, lane="renewals"
+            ),
+            timeout,
         )
         return sent_at
 
     def _keep_alive(self) -> None:
         try:
-            while not self._ended.wait(max(0, self._lost_at - 0.6 * self.ttl - now())) and not self.lost:
+            pool = self._cluster.pool
+            while not pool.wait(self._ended, self._lost_at - 0.6 * self.ttl - now()) and not self.lost:
                 sent_at = self._renew(self._lost_at - now())
                 if not self.lost:
                     self._lost_at = sent_at + 0.9 * self.ttl
                     self._check_lock_key(self._lost_at - now())
         except Error as error:
-            if not self._ended.is_set():
+            if not self._ended.is_set and not self._cluster.is_closed:
                 _log.warning("The lease %s is lost: %s", self.id, error)
         finally:
-            self._end()
+            # After the end of the client, a lock still excludes others until its time has run out.
+            if not self._cluster.is_closed:
+                self._end()
 
 
 class Lock:
@@ -161,6 +190,7 @@ class Lock:
         self._key = b""
         # A delayed request could take the lock again after its release, unless its lease ends with it.
         self._lease = Lease(cluster, ttl)
+        self._entry = Entry("lock")
         self._pid = os.getpid()
 
     @property
@@ -179,17 +209,19 @@ class Lock:
         return statements.compare("created", self._key, "=", operand=self.fence)
 
     def __enter__(self) -> Self:
+        self._entry.claim()
         self._pid, deadline = os.getpid(), now() + self._wait
-        self._lease.__enter__()
         try:
+            self._lease._start()
             while not self._acquire(deadline):
                 if self._lease.lost:
                     self._lease.revoke()
-                    self._lease = Lease(self._cluster, self._lease.ttl).__enter__()
+                    self._lease = Lease(self._cluster, self._lease.ttl)
+                    self._lease._start()
+            self._lease._lock_key = (self._key, self.fence)
         except BaseException:
-            self._lease.revoke()
+            self._lease._abandon(self._entry)
             raise
-        self._lease._lock_key = (self._key, self.fence)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -200,7 +232,7 @@ class Lock:
             self._lease.revoke()
 
     def _check_held(self) -> None:
-        if self.lost:
+        if self._lease._has_run_out:
             raise LockLost("The lock was lost while it was in use", "LockLost", "not-done")
         try:
             self._lease._check_lock_key(min(self._lease._lost_at - now(), self._cluster.timeout))
@@ -214,7 +246,7 @@ class Lock:
         query: Query = {"encoding": "hex", "lease": self._lease.id, "holder": f"%{holder.hex('%')}"}
         left: Callable[[], float] = lambda: min(_WAIT_MAX, max(0, deadline - now()))  # noqa: E731
         request = Request("POST", self._path, lambda: query | {"wait": f"{math.ceil(left() * 1000)}ms"})
-        request.patience, request.waits = _WAITER_SILENCE_MAX, True
+        request.patience, request.lane, request.waits = _WAITER_SILENCE_MAX, "starts", True
         try:
             held = (self._cluster.call(request, left() + self._cluster.timeout)).json()
         except LeaseLost:
@@ -236,19 +268,23 @@ class Registration:
         self._is_free = statements.missing(key)
         self._key, self._value = key, bytes_of(value)
         self._lease = Lease(cluster, ttl)
+        self._entry = Entry("register")
         self._stopped = Signal()
         self._pid = os.getpid()
         self._keeper: Background | None = None
 
     def __enter__(self) -> Self:
+        self._entry.claim()
         self._pid = os.getpid()
-        self._lease.__enter__()
         try:
+            self._lease._start()
             self._put([])
+            self._keeper = Background(self._keep)
         except BaseException:
-            self._lease.revoke()
+            if self._lease._id is not None:
+                self._stopped.set()
+            self._lease._abandon(self._entry)
             raise
-        self._keeper = Background(self._keep)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -261,14 +297,22 @@ class Registration:
     def _put(self, when: list[dict[str, object]]) -> None:
         then = [statements.put(self._key, self._value, lease=self._lease).fields]
         self._cluster.call(
-            Request("POST", "/v1/txn", body=json_bytes({"if": when, "then": then}), is_write=True)
+            Request(
+                "POST", "/v1/txn", body=json_bytes({"if": when, "then": then}), is_write=True, lane="starts"
+            )
         )
 
     def _keep(self) -> None:
+        logged = None
         try:
-            while not self._stopped.wait(self._lease.ttl / 3) and not self._cluster.is_closed:
-                with contextlib.suppress(Error):
+            while not self._cluster.pool.wait(self._stopped, self._lease.ttl / 3):
+                try:
                     self._restore()
+                    logged = None
+                except Error as error:
+                    if error.code != logged and not self._stopped.is_set and not self._cluster.is_closed:
+                        _log.warning("A registration is delayed, and will be retried: %s", error)
+                    logged = error.code
         finally:
             # The with statement may have ended during the grant of a new lease.
             if self._keeper is None:
@@ -278,9 +322,11 @@ class Registration:
         """Writes the key again if it is gone. While another process has taken it over, it stays that one's."""
         if self._lease.lost:
             self._lease.revoke()
-            self._lease = Lease(self._cluster, self._lease.ttl).__enter__()
+            self._lease = Lease(self._cluster, self._lease.ttl)
+            self._lease._start()
         try:
-            self._cluster.call(Request("GET", f"/v1/kv/{key_hex(self._key)}", {"encoding": "hex"}))
+            request = Request("GET", f"/v1/kv/{key_hex(self._key)}", {"encoding": "hex"}, lane="starts")
+            self._cluster.call(request)
         except Error as error:
             if error.code != "ErrNoKey":
                 raise

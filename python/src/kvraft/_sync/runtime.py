@@ -1,146 +1,130 @@
-"""Sockets and threads for the synchronous client. `_async/runtime.py` has the same interface."""
+"""Sockets and threads for the synchronous client. `_async/runtime.py` has the same interface.
 
-import contextlib
-import http.client
+gevent and eventlet may patch the standard library after this import, so each of its names is looked up when it is used.
+"""
+
+import errno
 import os
-import selectors
+import select
 import socket
-import ssl
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
-from .._http import (
-    NOT_HTTP,
-    PIECE_BYTES,
-    Limits,
-    NoAnswer,
-    NotSent,
-    Response,
-    TimedOut,
-    Unusable,
-    limit_unsent,
-)
-from .._session import Session
+from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, now, reraise_from_handler, tune
 from .._url import Server
 
-sleep = time.sleep
-
-# A socket's number may be too high for select, and epoll would need a descriptor of its own.
-_Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)
+_CONNECT_SLICE = 0.05
+"""Not each system lets another thread end the wait for a connection."""
 
 
 class Cancelled(BaseException):
     """Never raised, because a thread cannot be cancelled."""
 
 
-class Connection:
-    """Carries one request at a time, and never reconnects."""
+def _failure_of(error: OSError) -> NoAnswer:
+    # The errors of a socket that never blocks all have a number.
+    if error.errno is None:
+        raise error
+    reraise_from_handler(error)
+    return NoAnswer(error)
 
-    def __init__(self, server: Server, tls: ssl.SSLContext | None) -> None:
-        self.server = server
-        self.session: Session | None = None
-        self._http = (
-            http.client.HTTPConnection(*server)
-            if tls is None
-            else http.client.HTTPSConnection(*server, context=tls)
-        )
-        self._socket: socket.socket | None = None
-        self._stream: http.client.HTTPResponse | None = None
+
+def resolve(server: Server, timeout: float) -> list[Address]:
+    """The system's resolver has a time limit of its own."""
+    try:
+        return [found[4] for found in socket.getaddrinfo(*server, type=socket.SOCK_STREAM)]
+    except UnicodeError as error:
+        raise NoAnswer(error) from None
+    except OSError as error:
+        raise _failure_of(error) from None
+
+
+class Socket:
+    """Waits only in `_is_ready`, which catches nothing, so that a signal handler's exception reaches the program."""
+
+    _socket: socket.socket
+
+    def __init__(self) -> None:
+        self._is_open = self._is_interrupted = False
         self._pid = os.getpid()
+        # Windows and eventlet have no poll, and elsewhere a socket's number may be too high for select.
+        self._poll = select.poll() if hasattr(select, "poll") else None
+
+    def connect(self, address: Address, timeout: float) -> None:
+        deadline = now() + timeout
+        try:
+            self._socket = socket.socket(socket.AF_INET if len(address) == 2 else socket.AF_INET6)
+            self._is_open = True
+            self._socket.setblocking(False)
+            code = self._socket.connect_ex(address)
+        except OSError as error:
+            raise _failure_of(error) from None
+        if code in (errno.EINPROGRESS, errno.EWOULDBLOCK):
+            while not self._is_ready(True, min(_CONNECT_SLICE, deadline - now())):
+                if now() >= deadline:
+                    raise TimedOut
+            code = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        if code != 0:
+            raise NoAnswer(os.strerror(code))
+        tune(self._socket)
+
+    def _is_ready(self, writes: bool, timeout: float) -> bool:
+        if self._is_interrupted:
+            raise NoAnswer("the connection was closed")
+        timeout = max(0, timeout)
+        if self._poll is None:
+            own = [self._socket]
+            return any(select.select([] if writes else own, own if writes else [], own, timeout))
+        self._poll.register(self._socket, select.POLLOUT if writes else select.POLLIN)
+        return bool(self._poll.poll(timeout * 1000))
 
     @property
-    def is_reusable(self) -> bool:
-        if self._http.sock is None:
-            return False
-        # An idle connection is readable only when the server has closed it.
-        with _Selector() as selector:
-            selector.register(self._http.sock, selectors.EVENT_READ)
-            return not selector.select(0)
+    def is_quiet(self) -> bool:
+        """Whether this caller can use the socket, and neither bytes nor their end wait to be received."""
+        is_usable = not self._is_interrupted and type(self._socket) is socket.socket
+        return is_usable and not self._is_ready(False, 0)
 
-    def request(
-        self, method: str, target: str, headers: dict[str, str], body: bytes, limits: Limits, streams: bool
-    ) -> Response:
-        """With `streams`, the body of a successful answer is left to `read`."""
-        if self._socket is None:
-            self._socket = self._connect(limits.next_wait())
-        try:
-            self._limit_wait(limits)
-            headers = headers | {"Content-Length": str(len(body))}
-            self._http.request(method, target, self._pieces(body, limits), headers)
-            answer = self._http.getresponse()
-            fields = {name.lower(): text for name, text in answer.getheaders()}
-            if streams and answer.status == 200:
-                self._stream = answer
-                return Response(answer.status, fields, b"")
-            return Response(answer.status, fields, self._read_body(answer, limits))
-        except TimeoutError:
-            raise TimedOut("timed out") from None
-        except OSError as error:
-            raise NoAnswer(error) from None
-        except http.client.BadStatusLine:
-            raise Unusable(NOT_HTTP) from None
-        except (http.client.HTTPException, ValueError) as error:
-            raise NoAnswer(error) from None
+    def send(self, data: bytes, timeout: float) -> None:
+        while True:
+            try:
+                data = data[self._socket.send(data) :]
+            except BlockingIOError:
+                pass
+            except OSError as error:
+                raise _failure_of(error) from None
+            if not data:
+                return
+            if not self._is_ready(True, timeout):
+                raise TimedOut
 
-    def _limit_wait(self, limits: Limits) -> None:
-        assert self._socket is not None
-        wait = limits.next_wait()
-        if wait != self._socket.gettimeout():
-            self._socket.settimeout(wait)
-
-    def _pieces(self, body: bytes, limits: Limits) -> Iterator[bytes]:
-        for at in range(0, len(body), PIECE_BYTES):
-            yield body[at : at + PIECE_BYTES]
-            self._limit_wait(limits)
-
-    def _read_body(self, answer: http.client.HTTPResponse, limits: Limits) -> bytes:
-        pieces = []
-        with answer:
-            while piece := answer.read1(PIECE_BYTES):
-                pieces.append(piece)
-                if not answer.isclosed():
-                    self._limit_wait(limits)
-        if answer.length:
-            raise NoAnswer("it has closed the connection")
-        return b"".join(pieces)
-
-    def _connect(self, timeout: float) -> socket.socket:
-        self._http.timeout = timeout
-        try:
-            self._http.connect()
-        except ssl.SSLCertVerificationError as error:
-            raise Unusable(f"its certificate is refused: {error.verify_message}") from None
-        except OSError as error:
-            raise NotSent(error) from None
-        limit_unsent(self._http.sock)
-        return self._http.sock
-
-    def read(self, patience: float) -> bytes:
-        """Returns the next bytes of a stream, or none at its end."""
-        assert self._socket is not None and self._stream is not None
-        try:
-            self._socket.settimeout(patience)
-            return self._stream.read1()
-        except TimeoutError:
-            raise TimedOut("timed out") from None
-        except (OSError, http.client.HTTPException, ValueError) as error:
-            raise NoAnswer(error) from None
+    def receive(self, timeout: float) -> bytes:
+        while self._is_ready(False, timeout):
+            try:
+                received = self._socket.recv(PIECE_BYTES)
+            except BlockingIOError:
+                continue
+            except OSError as error:
+                raise _failure_of(error) from None
+            if not received:
+                raise NoAnswer("it has closed the connection")
+            return received
+        raise TimedOut
 
     def interrupt(self) -> None:
-        """Ends a request or a read that waits in another thread, which then closes the connection."""
+        """Ends a wait from another thread or from a signal handler. The one who waits then closes the socket."""
+        self._is_interrupted = True
         # In a child of a fork, the socket is the parent's too.
-        if self._socket is not None and os.getpid() == self._pid:
-            with contextlib.suppress(OSError):
-                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+        if self._is_open and os.getpid() == self._pid:
+            try:
+                self._socket.shutdown(socket.SHUT_RDWR)
+            except OSError as error:
+                reraise_from_handler(error)
 
     def close(self) -> None:
-        if self._stream is not None:
-            self._stream.close()
-        self._http.close()
-
-    def __del__(self) -> None:
-        self.close()
+        self._is_interrupted = True
+        if self._is_open:
+            self._is_open = False
+            self._socket.close()
 
 
 def finish(run: Callable[[], None]) -> None:
@@ -162,19 +146,28 @@ class Resumable:
 
 
 class Signal:
-    """Set once, and awaited by any number of threads."""
+    """Set once, and awaited by any number of threads. Unlike `threading.Event`, a signal handler may set it."""
+
+    __slots__ = ("_waiters", "is_set")
 
     def __init__(self) -> None:
-        self._event = threading.Event()
+        self.is_set = False
+        self._waiters: dict[threading.Lock, bool] = {}
 
     def set(self) -> None:
-        self._event.set()
-
-    def is_set(self) -> bool:
-        return self._event.is_set()
+        self.is_set = True
+        for waiter in self._waiters.copy():
+            if self._waiters.pop(waiter, False):
+                waiter.release()
 
     def wait(self, timeout: float) -> bool:
-        return self._event.wait(timeout)
+        waiter = threading.Lock()
+        waiter.acquire()
+        self._waiters[waiter] = True
+        try:
+            return self.is_set or waiter.acquire(timeout=min(max(0, timeout), threading.TIMEOUT_MAX))
+        finally:
+            self._waiters.pop(waiter, False)
 
 
 class Background:

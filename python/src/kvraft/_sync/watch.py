@@ -1,16 +1,19 @@
 # Derived from ../_async/watch.py by derive.py. Do not edit.
 import json
+import math
 import os
 import threading
 from collections import deque
 from typing import Self
 
+from .._entry import Entry
 from .._errors import Error, error_of
-from .._http import NoAnswer, TimedOut
+from .._http import Limits, NoAnswer, TimedOut
 from .._records import Event, event_of
 from .._values import Query
 from .cluster import Cluster, Request
-from .runtime import Cancelled, Connection, Resumable, sleep
+from .connection import Connection
+from .runtime import Cancelled, Resumable
 
 _SILENCE_MAX = 18
 """A member sends its progress every 15 s."""
@@ -32,14 +35,13 @@ class Watch:
         """A reader that polls may be cancelled sooner than a connection is made."""
         self._is_open = False
         self._is_reading = False
-        self._was_entered = False
+        self._entry = Entry("watch")
         self._reader = threading.Lock()
         self._pid = os.getpid()
 
     def __enter__(self) -> Self:
-        if self._was_entered:
-            raise ValueError("Cannot enter a watch twice; call watch() again")
-        self._is_open = self._was_entered = True
+        self._entry.claim()
+        self._is_open = True
         self._pid = os.getpid()
         try:
             # The first event has the position, from which no later change may be missed.
@@ -69,7 +71,7 @@ class Watch:
         return self
 
     def __next__(self) -> Event:
-        if not self._was_entered:
+        if not self._entry.is_claimed:
             raise ValueError("Cannot read a watch outside of its with statement")
         if self._pid != os.getpid():
             raise RuntimeError(
@@ -99,7 +101,7 @@ class Watch:
 
     def _open(self) -> None:
         headers = {} if self._position is None else {"Last-Event-ID": self._position}
-        request = Request("GET", "/v1/watch", self._query, headers=headers, streams=True)
+        request = Request("GET", "/v1/watch", self._query, headers=headers, lane="starts", streams=True)
         _, self._connection = self._cluster.open(request)
 
     def _advance(self) -> None:
@@ -109,17 +111,17 @@ class Watch:
                 self._connect()
             elif not self._is_open or self._cluster.is_closed:
                 self._disconnect()
-            elif not self._parse(self._connection.read(_SILENCE_MAX)):
+            elif not self._parse(self._connection.read(Limits(_SILENCE_MAX, math.inf))):
                 raise NoAnswer
         except Cancelled:
             # The connection stays, or a reader that polls would get no progress, and notice no silence.
             raise
         except NoAnswer as failure:
             if isinstance(failure, TimedOut) and self._connection is not None:
-                self._cluster.leave(self._connection.server)
+                self._cluster.router.leave(self._connection.route)
             self._disconnect()
             if self._is_open:
-                sleep(_PAUSE)
+                self._cluster.pause(_PAUSE)
         except BaseException:
             self._disconnect()
             raise
@@ -145,6 +147,8 @@ class Watch:
                 # After the end of a token or a member, the next request finds out whether the watch can go on.
                 if error.outcome != "not-done" and error.code != "ErrUnauthenticated":
                     events.append(error)
+                elif self._connection is not None:
+                    self._cluster.router.leave(self._connection.route)
                 goes_on = False
                 break
             if "event" not in fields:
