@@ -230,6 +230,11 @@ export class ClientEnd {
     return this.#lastFailure?.kind === "credentials" ? this.#lastFailure.text : undefined;
   }
 
+  /** @internal Whether the client has heard only of another cluster for long, from any of its servers. */
+  get isClusterReplaced(): boolean {
+    return this.#cluster?.isReplaced(this.#env.clock.monotonicMs()) === true;
+  }
+
   /** @internal Whether the last attempt to connect reached a server of another cluster than the expected one. */
   get isForeign(): boolean {
     const { clusterId } = this.#lastFailure?.reply ?? {};
@@ -575,6 +580,11 @@ export class ClientEnd {
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
     this.#lastFailure = outcome;
+    const { clusterId = noId } = outcome.reply ?? {};
+    if (clusterId !== noId && this.#cluster !== undefined && this.#cluster.clusterId !== noId) {
+      if (clusterId === this.#cluster.clusterId) this.#cluster.heardOwn();
+      else this.#cluster.heardForeign(this.#env.clock.monotonicMs());
+    }
     // This dial may have tried to replace a connection that is open but does not answer. If the port is now closed, or the
     // server refused the dial, that old connection will never recover. So drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);
@@ -673,6 +683,7 @@ export class ClientEnd {
   /** The callbacks for an established connection. They handle replies, messages from the server, and disconnects. */
   readonly #owner: ConnectionOwner<undefined> = {
     frame: (connection, frame) => {
+      if (this.#clusterId !== noId) this.#cluster?.heardOwn();
       if (frame.kind === frameKind.reply) this.#answered(connection, frame);
       else if (frame.kind === frameKind.message && frame.method === method.servers)
         this.#setServers(frame.reader().text(helloServersBytesMax));

@@ -1,11 +1,16 @@
 import { noId } from "./hello.ts";
 
+/** Longer than a restart, so that one misplaced server does not end the watches of a cluster that comes back. */
+const replacedAfterMs = 30_000;
+
 /**
  * Pins a client to one cluster id. The id is either configured, or learned from the first server that reports one. This
  * protects the client when a server from a different cluster takes over a member's address.
  */
 export class ExpectedCluster {
   #clusterId: string;
+  /** The first answer of another cluster since the last one of the expected cluster, in monotonic ms. */
+  #foreignSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(clusterId: string = noId) {
     this.#clusterId = clusterId;
@@ -19,6 +24,20 @@ export class ExpectedCluster {
   /** Lets the next server that reports an id decide again. */
   forget(): void {
     this.#clusterId = noId;
+    this.heardOwn();
+  }
+
+  heardOwn(): void {
+    this.#foreignSinceMs = Number.POSITIVE_INFINITY;
+  }
+
+  heardForeign(nowMs: number): void {
+    this.#foreignSinceMs = Math.min(this.#foreignSinceMs, nowMs);
+  }
+
+  /** Whether another cluster has taken the addresses, as after a restore, although some servers may be silent. */
+  isReplaced(nowMs: number): boolean {
+    return nowMs - this.#foreignSinceMs >= replacedAfterMs;
   }
 
   /**

@@ -145,9 +145,9 @@ export class LeaderSearch {
     return this.guessesServers ? this.#ends.slice(0, this.#memberCount) : this.ends;
   }
 
-  /** Whether all servers belong to another cluster now, as after a restore. */
+  /** Whether another cluster has taken the addresses, as after a restore: all of them, or for 30 s all that answer. */
   get isClusterReplaced(): boolean {
-    return this.expectedEnds.every((end) => end.isForeign);
+    return this.current.isClusterReplaced || this.expectedEnds.every((end) => end.isForeign);
   }
 
   get members(): readonly ClientEnd[] {

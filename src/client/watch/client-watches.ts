@@ -201,7 +201,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#pause = this.#core.env.clock.after(isRoundOver ? roundPauseMs : 0, () => this.#connect());
   }
 
-  /** Ends a round in which all servers have failed. The result has `goneText` if they all belong to another cluster. */
+  /** Ends a round in which all servers have failed. The result has `goneText` if the cluster is replaced. */
   #takeRound(): { readonly cause: DelayCause; readonly goneText: string | undefined } {
     const failures = this.#core.search.expectedEnds.map(({ address }) => {
       const name = formatAddress(address);
@@ -209,10 +209,12 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     });
     this.#failed.clear();
     const isRefusedCertificate = failures.some(({ refusal }) => refusal === "certificate");
-    const isGone = failures.every(({ refusal }) => refusal === "cluster");
+    const foreign = failures.filter(({ refusal }) => refusal === "cluster");
+    const isGone =
+      foreign.length === failures.length || this.#core.cluster.isReplaced(this.#core.env.clock.monotonicMs());
     return {
       cause: { reason: joinFailures(failures), isRefusedCertificate },
-      goneText: isGone ? `Cannot watch: ${failures[0]!.text}; ${restartAdvice}` : undefined,
+      goneText: isGone ? `Cannot watch: ${(foreign[0] ?? failures[0]!).text}; ${restartAdvice}` : undefined,
     };
   }
 
