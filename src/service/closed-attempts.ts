@@ -2,7 +2,7 @@ import { ServiceError } from "../api/service-error.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Index, Term } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
-import { attemptOfTag, originOfBoot } from "../wire/command-tag.ts";
+import { attemptOfTag, originOfBoot, termOfTag } from "../wire/command-tag.ts";
 
 /** The attempts that this leader has promised their origins never to append. See `TaggedWrites`. */
 export class ClosedAttempts {
@@ -27,7 +27,13 @@ export class ClosedAttempts {
     return this.#raft.getState().last.index;
   }
 
-  has(tagged: Bytes): boolean {
+  /** Returns why this leader must not append a tagged command: its origin may have sent the write again. */
+  refusalOf(tagged: Bytes): string | undefined {
+    if (termOfTag(tagged) !== this.#raft.term) return "The write is for another term";
+    return this.#has(tagged) ? "The write was sent again" : undefined;
+  }
+
+  #has(tagged: Bytes): boolean {
     if (this.#origins.size === 0) return false;
     for (const { origin, attempt } of this.#origins.values())
       if ((attemptOfTag(tagged, origin) ?? Infinity) <= attempt) return true;

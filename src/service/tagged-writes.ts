@@ -10,8 +10,9 @@
  *   leader refuses it from then on, and answers with its last index. If the member applies that index without meeting the
  *   tag, the write is sent again, too.
  *
- * Nothing else allows a second attempt, except a refusal. The outcome stays unknown if none of this happens in time, or if a
- * snapshot has replaced entries that may have held the tag.
+ * attempt-outcome.ts proves both rules. Nothing else allows a second attempt, except a refusal, so at most one attempt of a
+ * write can be committed. The outcome stays unknown if none of this happens in time, or if a snapshot has replaced entries
+ * that may have held the tag. After a restart, the member has another origin, and has forgotten its writes.
  */
 
 import type { Result } from "../kv/result.ts";
@@ -24,6 +25,7 @@ import { tagLevel } from "../wire/feature-level.ts";
 import type { Status } from "../wire/result-status.ts";
 import type { Login } from "../wire/users/login.ts";
 import { AttemptCloser, type CloserSources } from "./attempt-closer.ts";
+import { isHidden, isOver } from "./attempt-outcome.ts";
 import type { Caller, ClientConnection, RefusalFacts } from "./caller.ts";
 import type { WriteProcessor } from "./write-processor.ts";
 
@@ -111,9 +113,8 @@ export class TaggedWrites {
     return this.#sent.size === 0 ? undefined : this.#sent.values().next().value;
   }
 
-  /** Whether this member has applied each entry that may have the attempt's tag. */
-  #isOver({ term, number }: TaggedAttempt): boolean {
-    return term < this.#replica.driver.applied.term || number <= this.#closer.closedNumber;
+  #isOver(attempt: TaggedAttempt): boolean {
+    return isOver(attempt, this.#replica.driver.applied, this.#closer.closing);
   }
 
   get #isChanging(): boolean {
@@ -150,7 +151,7 @@ export class TaggedWrites {
       if (!this.#isOver(attempt)) break;
       if (attempt.answerFromLog()) continue;
       this.#sent.delete(attempt.number);
-      if (attempt.appliedIndex >= applier.snapshotIndex) lost.push(attempt.write);
+      if (!isHidden(attempt, applier.snapshotIndex)) lost.push(attempt.write);
       else
         attempt.write.caller.unknown(
           "The leader has not answered, and a snapshot hides the outcome of the command",

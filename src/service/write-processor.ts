@@ -12,7 +12,7 @@ import { levelOf } from "../wire/command.ts";
 import type { KeyCommand } from "../wire/command-facts.ts";
 import { needsPrimary, workOf } from "../wire/command-facts.ts";
 import { nobody, type SessionStamp, writeHead } from "../wire/command-head.ts";
-import { isTagged, termOfTag } from "../wire/command-tag.ts";
+import { isTagged } from "../wire/command-tag.ts";
 import type { RenewCommand } from "../wire/commands/renew.ts";
 import type { TransactionCommand } from "../wire/commands/transaction.ts";
 import { tagLevel } from "../wire/feature-level.ts";
@@ -136,13 +136,12 @@ export class WriteProcessor {
     if (command.type === "role" && command.record.role === "primary") this.#promotionIndex = index;
   }
 
-  /** The origin of a tagged write repeats it once its term has ended or its attempt is closed. See `TaggedWrites`. */
   #refusesTag(caller: Caller, bytes: Bytes): boolean {
-    const { raft, machine } = this.#replica;
-    if (termOfTag(bytes) !== raft.term) caller.refused("ErrWrongLeader", "The write is for another term");
-    else if (this.closedAttempts.has(bytes)) caller.refused("ErrWrongLeader", "The write was sent again");
+    const refusal = this.closedAttempts.refusalOf(bytes);
+    if (refusal !== undefined) caller.refused("ErrWrongLeader", refusal);
     // A follower may have applied the new level before this leader.
-    else if (machine.featureLevel < tagLevel) caller.refused("ErrBusy", "The upgrade is being finalized");
+    else if (this.#replica.machine.featureLevel < tagLevel)
+      caller.refused("ErrBusy", "The upgrade is being finalized");
     else return false;
     return true;
   }

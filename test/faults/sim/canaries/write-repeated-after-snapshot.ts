@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/tagged-writes.ts",
-      from: "attempt.appliedIndex >= applier.snapshotIndex",
+      from: "!isHidden(attempt, applier.snapshotIndex)",
       to: "true",
     },
   ],

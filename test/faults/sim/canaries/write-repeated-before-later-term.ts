@@ -6,8 +6,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/tagged-writes.ts",
-      from: "term < this.#replica.driver.applied.term",
-      to: "term < this.#replica.raft.term",
+      from: "isOver(attempt, this.#replica.driver.applied,",
+      to: "isOver(attempt, { ...this.#replica.driver.applied, term: this.#replica.raft.term },",
     },
   ],
   story: "unnoticedFailovers",

@@ -7,7 +7,7 @@ export const canary: Canary = {
     {
       file: "src/service/attempt-closer.ts",
       from: "this.#isAsking = true;",
-      to: "this.#isAsking = true; this.#closedNumber = number;",
+      to: "this.#isAsking = true; this.#closing = { number, term, index: 0 };",
     },
   ],
   story: "shortOutages",
