@@ -88,6 +88,16 @@ export function drawIncident(prng: Prng, kind: IncidentKind, nodes: number, clie
         takeMs: prng.int(350, 1500),
       };
     }
+    case "uncommitted-terms":
+      return {
+        kind,
+        successor: prng.int(0, nodes - 1),
+        lagMs: prng.int(50, 500),
+        appendMs: prng.int(200, 1200),
+        termsMs: Array.from({ length: prng.pick([1, 1, 2, 3]) }, () => prng.int(300, 1500)),
+        resetEveryMs: prng.int(150, 600),
+        returnMs: prng.int(500, 2000),
+      };
     case "total-silence":
       return { kind, forMs: drawSilence(prng).forMs };
     case "store-hang":

@@ -12,6 +12,7 @@ import { drawSlowDisks } from "./draw-slow-disks.ts";
 import type { LossKind } from "./losses.ts";
 import type { ClientPlan, Incident, IncidentKind, MachinePlan, Plan, Weather } from "./plan.ts";
 import { drawThresholds } from "./thresholds.ts";
+import { withUncommittedTerms } from "./uncommitted-terms.ts";
 
 export interface DrawOptions {
   /** A cluster of 3 to 5 machines with 200 client operations, so that measurements can be compared. */
@@ -112,6 +113,10 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {
+  const termPrng = new Prng(seed ^ termStream);
+  const isFree = Object.keys(options).length === 0 && seed > 1000;
+  if (options.kinds?.includes("uncommitted-terms") ?? (isFree && termPrng.chance(1, 16)))
+    return withUncommittedTerms(drawColdReads(seed, { isStandard: true }), termPrng);
   const lossPrng = new Prng(seed ^ lossStream);
   // The first seeds keep their worlds, because many tests count what happens in them.
   const isDrawn = Object.keys(options).length === 0 && seed > 1000 && lossPrng.chance(1, 6);
@@ -477,3 +482,4 @@ const programStream = 0x90_6a;
 const lossStream = 0x10_55_e5;
 const flawStream = 0xf1_a3;
 const lateStream = 0x1a_7e;
+const termStream = 0x7e_a3;

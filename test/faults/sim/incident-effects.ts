@@ -99,6 +99,7 @@ export class IncidentEffects {
       case "client-narrow":
       case "client-silence":
         return () => net.hinderedAt(`c${incident.client + 1}`);
+      case "uncommitted-terms":
       case "slow-network":
       case "total-silence":
         return () => net.hinderedAt(undefined);

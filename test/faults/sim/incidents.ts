@@ -12,6 +12,7 @@ import type { SimMachine } from "./sim-machine.ts";
 import type { CutMode, SimNet } from "./sim-net.ts";
 import type { Timeline } from "./timeline.ts";
 import type { Trace } from "./trace.ts";
+import { uncommittedTerms } from "./uncommitted-terms.ts";
 
 export interface IncidentWorld {
   readonly timeline: Timeline;
@@ -25,6 +26,8 @@ export interface IncidentWorld {
    */
   mayLose(machine: SimMachine): boolean;
   idOf(machine: SimMachine): string | undefined;
+  /** Whether the machine leads, also if it has committed nothing yet. */
+  isElected(machine: SimMachine): boolean;
   /**
    * Whether machines may get other addresses. This is possible when every machine in use is a member, because founders
    * find each other by their list of addresses.
@@ -205,6 +208,8 @@ export class Incidents {
         return this.#loseName(this.#machine(incident.target), incident);
       case "lag-handover":
         return this.#lagAndHandOver(this.#machine(incident.target), incident);
+      case "uncommitted-terms":
+        return this.#follow(uncommittedTerms(this.#world, incident));
       case "mistake":
         return operator.mistake(incident.what, incident.draw);
       case "swap":
@@ -289,6 +294,11 @@ export class Incidents {
     this.#world.timeline.after(ms, undefined, () => {
       if (!this.#isOver) run();
     });
+  }
+
+  #follow(waitsMs: Iterator<number>): void {
+    const { done, value } = waitsMs.next();
+    if (!done) this.#later(value, () => this.#follow(waitsMs));
   }
 
   #down(machine: SimMachine, forMs: number, end: (machine: SimMachine) => void): void {

@@ -144,6 +144,20 @@ export type Happening =
       readonly forMs: number;
       readonly takeMs: number;
     }
+  | {
+      /** Leaders are elected and commit nothing, and then an earlier one returns. See uncommitted-terms.ts. */
+      readonly kind: "uncommitted-terms";
+      /** Chooses the one follower that keeps up for the `lagMs` in which the others fall behind. */
+      readonly successor: number;
+      readonly lagMs: number;
+      /** How long the first leader appends without committing, and how long each later one does. */
+      readonly appendMs: number;
+      readonly termsMs: readonly number[];
+      /** How often the lagging members lose their connections to those later leaders. */
+      readonly resetEveryMs: number;
+      /** How long the last leader stays away after the return of the one before it. */
+      readonly returnMs: number;
+    }
   | { readonly kind: "disk-hang"; readonly target: Target; readonly forMs: number }
   /** The syncs of the store's worker do not end. The syncs of the log do. */
   | { readonly kind: "store-hang"; readonly target: Target; readonly forMs: number }
@@ -244,6 +258,7 @@ export const incidentKinds = [
   "total-silence",
   "lost-name",
   "lag-handover",
+  "uncommitted-terms",
   "disk-hang",
   "store-hang",
   "disk-slow",
@@ -338,10 +353,13 @@ export interface Plan {
   readonly hasListsOfOne?: boolean;
   /** When each founder first starts. Present if a majority of them may form the cluster. */
   readonly startsMs?: readonly number[];
-  /** During the faults, every fortieth entry takes so long to apply. */
+  /** During the faults, one of `longCommandEvery` entries takes so long to apply. Default: one of 40. */
   readonly longCommandMs?: number;
+  readonly longCommandEvery?: number;
   /** The number of clients of the etcd port. Without them, the port is closed. */
   readonly etcdClients?: number;
+  /** Whether each founder has a client of the etcd port that writes steadily, and cancels nothing. */
+  readonly hasPatientWriters?: boolean;
   /** A second world follows, in which a survivor forces a new cluster. */
   readonly hasForce?: boolean;
   /** A second world follows, in which a machine crashes while it changes etcd's layout. */
@@ -455,7 +473,7 @@ export function describeIncident(incident: Incident | Loss): string {
   const details = Object.entries(rest).map(([name, value]) => {
     if (name === "target" && typeof value === "number") return `n${value + 1}`;
     if (name === "target") return String(value);
-    return `${name} ${Array.isArray(value) ? value.map((place) => `n${place + 1}`).join("+") : value}`;
+    return `${name} ${name === "side" ? value.map((place) => `n${place + 1}`).join("+") : value}`;
   });
   return `at ${atMs} ms ${kind} ${details.join(", ")}`;
 }

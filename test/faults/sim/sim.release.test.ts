@@ -26,6 +26,7 @@ const rare = new Set([
 
 /** Only seeds above 1,000 draw these faults, so they have a test of their own. */
 const linkFlaws = ["mtu-hole", "throttle", "firewall"];
+const laterKinds = [...linkFlaws, "uncommitted-terms"];
 
 function mustPass(seed: number, options: DrawOptions = {}): Promise<Report> {
   return mustPassPlan(drawPlan(seed, options));
@@ -60,8 +61,8 @@ test("a hundred worlds keep what is promised", async () => {
     coverage.add(report);
   }
   // A simulator with few events finds few bugs.
-  expect(incidentKinds.filter((kind) => !kinds.has(kind))).toEqual(linkFlaws);
-  expect(coverage.missing.filter((name) => !rare.has(name))).toEqual(linkFlaws);
+  expect(incidentKinds.filter((kind) => !kinds.has(kind))).toEqual(laterKinds);
+  expect(coverage.missing.filter((name) => !rare.has(name))).toEqual(laterKinds);
   expect([...sizes].sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
   expect(acknowledged).toBeGreaterThan(10_000);
   expect(storeWork.flushes).toBeGreaterThan(2000);
@@ -166,6 +167,10 @@ test("clients of etcd read, write, watch and renew through the faults, and one s
     ).toBeGreaterThan(10);
   const { plan, fingerprint } = reports.find(({ coverage }) => coverage.etcdCalls > 0);
   expect((await mustPass(plan.seed, options)).fingerprint).toBe(fingerprint);
+});
+
+test("no write is applied twice when leaders commit nothing, and an earlier one returns", async () => {
+  for (let seed = 1; seed <= 20; seed++) await mustPass(seed, { kinds: ["uncommitted-terms"] });
 });
 
 test("a failing world is made smaller, and the rest still fails", async () => {

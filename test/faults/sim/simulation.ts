@@ -58,6 +58,7 @@ import { SimLockHolder } from "./sim-lock-holder.ts";
 import { endsWithLogin, root, worker } from "./sim-logins.ts";
 import { type Ended, SimMachine } from "./sim-machine.ts";
 import { type NetWeather, SimNet } from "./sim-net.ts";
+import { SimPatientWriter } from "./sim-patient-writer.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { programPrefix, SimProgram } from "./sim-program.ts";
 import { SimUsers } from "./sim-users.ts";
@@ -105,6 +106,7 @@ export class Simulation implements Observer {
   readonly #lockHolders: readonly SimLockHolder[];
   readonly #holders: readonly LeaseHolder[];
   readonly #etcdClients: readonly SimEtcdClient[];
+  readonly #patientWriters: readonly SimPatientWriter[];
   readonly #httpClients: readonly SimHttpClient[];
   readonly #watchers: SimWatchers;
   /** Undefined in a world without users. */
@@ -234,6 +236,9 @@ export class Simulation implements Observer {
       { length: plan.etcdClients ?? 0 },
       (_, place) => new SimEtcdClient(served, place, prng.fork()),
     );
+    this.#patientWriters = plan.hasPatientWriters
+      ? this.machines.map((machine) => new SimPatientWriter(served, machine, prng.fork()))
+      : [];
     this.#httpClients = plan.etcdClients ? [new SimHttpClient(served, prng.fork())] : [];
     const visited = { ...world, checker: this.#state.permissions };
     if (plan.guests) this.#users = new SimUsers(visited, this.#loop, plan.guests, prng.fork());
@@ -475,6 +480,7 @@ export class Simulation implements Observer {
       ...this.#holders,
       ...this.#lockHolders,
       ...this.#etcdClients,
+      ...this.#patientWriters,
       ...this.#httpClients,
       ...users,
     ];
@@ -506,7 +512,8 @@ export class Simulation implements Observer {
       startForeign: (host: string) => this.#startForeign(host),
       foreigners: () => this.#foreigners.length,
     };
-    const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf };
+    const isElected = (machine: SimMachine) => machine.isUp && this.coreOf(machine)?.isLeader === true;
+    const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf, isElected };
     const incidents = new Incidents(world, this.plan.incidents);
     if (this.plan.losses !== undefined) this.#losses = this.#beginLosses(this.plan.losses);
     for (const client of this.#actors) client.start();
@@ -958,9 +965,9 @@ export class Simulation implements Observer {
   }
 
   endOfLongCommand(index: number): number | undefined {
-    const { longCommandMs } = this.plan;
+    const { longCommandMs, longCommandEvery = 40 } = this.plan;
     const isFirstPhase = this.#incidents !== undefined && this.#survivors === undefined;
-    if (longCommandMs === undefined || index % 40 !== 0 || !isFirstPhase) return undefined;
+    if (longCommandMs === undefined || index % longCommandEvery !== 0 || !isFirstPhase) return undefined;
     return this.timeline.nowMs + longCommandMs;
   }
 
