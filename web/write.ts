@@ -15,8 +15,6 @@ const idempotencyLevel = 9;
 const repeatEveryMs = 1_000;
 const writeMsMax = answerMsMax + 30_000;
 const conflictStatuses = [404, 409, 412];
-/** With these statuses, kvraft also answers for the earlier attempts. Other refusals concern only the last one. */
-const finalStatuses = [400, 413, ...conflictStatuses];
 
 let featureLevel = 0;
 
@@ -139,7 +137,7 @@ export async function write(
     error = first;
   }
   const { signal } = caller;
-  while (isWorthRepeating(error) && !signal.aborted) {
+  for (let last = error; isWorthRepeating(last) && !signal.aborted;) {
     caller.repeating(error);
     await new Promise((resolve) => setTimeout(resolve, repeatEveryMs));
     // A key belongs to its user, so another user's repeat would be a second write.
@@ -150,8 +148,12 @@ export async function write(
         signal: AbortSignal.any([signal, AbortSignal.timeout(answerMsMax)]),
       });
     } catch (next) {
-      if (finalStatuses.some((status) => hasStatus(next, status))) throw next;
-      if (!signal.aborted) error = next as ApiError;
+      if (signal.aborted) break;
+      last = next as ApiError;
+      // Only an answer from the log also speaks for the earlier attempts.
+      if (last.outcome === "done") throw last;
+      // kvraft's refusal says that nothing was changed, which is true only of this attempt.
+      if (last.outcome === undefined || last.outcome === "unknown") error = last;
     }
   }
   throw new UnknownOutcome(error);

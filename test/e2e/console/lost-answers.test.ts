@@ -97,6 +97,28 @@ describe.skipIf(chromiumPath === null)("a write of the console whose answer is l
   });
 
   test.each([
+    [503, "not-done"],
+    [409, "refused"],
+    [413, "refused"],
+  ])("may still have been saved, if kvraft answers a repeat with %d", async (status, outcome) => {
+    await using tab = await site.edit("refused", "");
+    await tab.page.clock.install();
+    let attempts = 0;
+    await tab.route("**/v1/**", (route) => {
+      if (route.request().method() === "GET") return route.continue();
+      const error = { code: "ErrBusy", message: "Cannot put, and nothing was changed", outcome };
+      return route.fulfill(++attempts === 1 ? { status: 502 } : { status, json: { error } });
+    });
+    await tab.see("healthy", "header");
+    await tab.click("Save");
+    await until("the repeats", () => attempts > (status === 503 ? 2 : 1));
+    expect(await tab.page.textContent("dialog")).not.toMatch(/nothing was/i);
+    await tab.page.clock.fastForward(60_000);
+    await tab.see("may have been saved", "dialog [role=alert]");
+    expect(await tab.page.textContent("dialog")).not.toMatch(/nothing was/i);
+  });
+
+  test.each([
     ["Cancel", "#keys?folder=left/", ["Delete all keys that start with left/", "Delete"], "Cancel"],
     ["Cancel in the editor", "#keys?key=left/a", ["Edit", "Save"], "Cancel"],
     ["Stop trying", "#keys?key=left/a", ["Delete"], "Stop trying"],
