@@ -1,15 +1,22 @@
 import type { Reply } from "../../api/call-reply.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Scope } from "../../env/tasks/scope.ts";
-import type { ByteWriter } from "../../lib/codec.ts";
+import { type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
 import type { SessionStamp } from "../../wire/command-head.ts";
+import { failedCall } from "../call-options.ts";
 import { attemptTimeoutMs, lastMomentMs, noneAsked } from "../client-limits.ts";
-import { refusalError } from "../kv-error.ts";
+import { type KVError, refusalError, unchanged } from "../kv-error.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 import { encodeChange } from "./change.ts";
 import { type QueuedWrite, type Sender, WriteAttempt } from "./write-attempt.ts";
 import { answer, fail, giveUp, mayBeApplied, newWrite, type WriteRequest } from "./write-queue.ts";
+
+/** The servers keep only the result of a number. If that cannot be this request's, the number was used for another. */
+export function reusedNumber(name: string): KVError {
+  const why = "its number in Kvraft-Session was used for another kind of request; use a new session";
+  return unchanged("refused", "ErrKeyReused", name, why);
+}
 
 /**
  * A write in the session of a client of the HTTP API. That client may repeat it at other members, so unlike `WriteQueue`,
@@ -29,7 +36,15 @@ export class StampedWrite implements Sender {
     this.clock = client.clock;
     this.#search = search;
     this.#stamp = stamp;
-    this.#write = newWrite(asked, this.clock.monotonicMs() + asked.timeoutMs);
+    const read: WriteRequest["read"] = (payload, head) => {
+      try {
+        return asked.read(payload, head);
+      } catch (error) {
+        if (error instanceof DecodeError) return failedCall(reusedNumber(asked.name));
+        throw error;
+      }
+    };
+    this.#write = newWrite({ ...asked, read }, this.clock.monotonicMs() + asked.timeoutMs);
     this.#write.session = { name, bornMs, nextSequence: sequence + 1, usedAtMs: 0 };
     this.#write.isListed = true;
     this.#scope = new Scope(this.clock);

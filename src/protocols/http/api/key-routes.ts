@@ -2,6 +2,7 @@ import { lifetimeOf } from "../../../client/arguments/given-lifetime.ts";
 import type { KeyRecord } from "../../../client/kv-client.ts";
 import { hasCode, KVError } from "../../../client/kv-error.ts";
 import { deleteOf, putOf, transactionOf } from "../../../client/writes/compound-writes.ts";
+import { reusedNumber } from "../../../client/writes/stamped-write.ts";
 import { NewTransaction } from "../../../client/writes/transaction-builder.ts";
 import { isUtf8 } from "../../../env/is-utf8.ts";
 import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
@@ -197,12 +198,14 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
   return largeJsonResponse(call, () => resultJson(asked, done), { "Kvraft-Revision": `${done.revision}` });
 }
 
-function run(
+async function run(
   { client, writeOptions }: ApiCall,
   asked: Transaction,
   name?: string,
 ): Promise<TransactionResult & { readonly revision: number }> {
-  return NewTransaction.run(client.transaction(writeOptions), asked, name);
+  const done = await NewTransaction.run(client.transaction(writeOptions), asked, name);
+  if (!done.isTrue && asked.comparisons.length === 0) throw reusedNumber(name ?? "run the transaction");
+  return done;
 }
 
 /**

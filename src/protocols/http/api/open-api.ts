@@ -64,7 +64,7 @@ const failures = {
   413: "A key, a value, the body or the result is too large.",
   414: "The URL is too long.",
   421: "This cluster is a standby, fenced, or not the one that the request names. Nothing was changed.",
-  422: "The Idempotency-Key was used for another request. Nothing was changed.",
+  422: "The Idempotency-Key, or the number of Kvraft-Session, was used for another request. Nothing was changed.",
   429: "The user has too many recent idempotency keys. Nothing was changed.",
   431: "The path and the headers are too large.",
   503: "Nothing was done. The request can be sent again.",
