@@ -12,13 +12,14 @@ const effects = {
   revert: "gets its old value",
   delete: "is deleted",
   skip: "stays: it has a lease, or its TTL has expired",
-  conflict: "stays: it has changed since",
+  conflict: "stays: it has changed since, or shares a transaction with such a key",
 };
 
 export interface Rollback {
   readonly dryRun: boolean;
   readonly to: number;
   readonly revision: number;
+  readonly deletedUsers?: readonly string[];
   readonly counts: Record<keyof typeof effects, number>;
   readonly keys: readonly (Parameters<typeof keyIn>[0] & { readonly action: keyof typeof effects })[];
 }
@@ -91,7 +92,8 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
   const [shown, setShown] = useState<Rollback>();
   const [done, setDone] = useState<Rollback>();
   const [author, setAuthor] = useState("");
-  const query = { ...queryOf({ prefix }), author: author || undefined };
+  const [isPartial, setPartial] = useState(false);
+  const query = { ...queryOf({ prefix }), ...(author && { author, partial: isPartial ? 1 : undefined }) };
   if (shown === undefined)
     return (
       <Form
@@ -108,6 +110,16 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
           placeholder="empty for all users"
           onInput={(event) => setAuthor(event.currentTarget.value)}
         />
+        {author && (
+          <label>
+            <input
+              type="checkbox"
+              checked={isPartial}
+              onChange={(event) => setPartial(event.currentTarget.checked)}
+            />{" "}
+            Also take back keys that share a transaction with a key that others have changed since
+          </label>
+        )}
         <p>Keys that are younger are deleted. To take back a single change, use Undo in Changes.</p>
       </Form>
     );
@@ -122,7 +134,7 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
           <Outcome changed={changesIn(done)} expected={count}>
             Rolled back {keysText(changesIn(done))}. To undo that, roll back to revision {revision}.
             {counts.conflict > 0 &&
-              ` Left ${keysText(counts.conflict)} that ${author ? "others have changed too" : "changed after the preview"}.`}
+              ` Left ${keysText(counts.conflict)} that ${author ? "others have changed too, or that share a transaction with such a key" : "changed after the preview"}.`}
           </Outcome>
         )}
         {counts.conflict > 0 && <EffectTable keys={keys.filter(({ action }) => action === "conflict")} />}
@@ -144,6 +156,14 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         delete.
         {keys.length < count + counts.skip + counts.conflict && " The list has the first of each kind."}
       </p>
+      <Answer
+        tone="warn"
+        text={
+          shown.deletedUsers?.length
+            ? `Deleted users have changed these keys too: ${shown.deletedUsers.join(", ")}. To take back their writes, give each as the user.`
+            : undefined
+        }
+      />
       <EffectTable keys={keys} />
     </Form>
   );

@@ -1,4 +1,5 @@
 import { presentRevisionOf } from "../../client/reads/present-revision.ts";
+import { authorSteps, planAuthorRollback } from "../../client/writes/author-rollback.ts";
 import {
   applySteps,
   planRollback,
@@ -40,6 +41,7 @@ export const rollbackCommand = defineCommand({
       summary: "a revision, a time with its zone, or how long ago, such as 10m",
     },
     byAuthorFlag,
+    { name: "partial", summary: "with --author, also take back keys that share a revision with a conflict" },
     { name: "only-deleted", summary: "only bring back missing keys, and touch none that exists" },
     ...confirmationFlags,
     ...backupFlags,
@@ -52,8 +54,10 @@ export const rollbackCommand = defineCommand({
     "as the history, by default an hour. A duration is exact to a second. Up to 4,000 keys or 4 MiB change at the same",
     "moment, and more in several steps. A rollback is a write like any other, so kvraft undo takes it back.",
     "",
-    "With --author, only the keys that this user has changed after POINT go back. One that another user has changed too",
-    "stays, and is named as a conflict.",
+    "With --author, each key that this user has written after POINT gets the state before the user's last unbroken run",
+    "of writes. A key that others have written since stays, and is named as a conflict. Without --partial, so is each",
+    "key that shares a revision with a conflict, because half of a transaction may be inconsistent. Keys outside the",
+    "given key or prefix are not examined. A deleted user is named id:N, also if a later user has the same name.",
     "",
     "With --backup, the old keys come from a backup, so the history need not have them. --to then chooses a point of a",
     "continuous backup, as for snapshot restore, and may be latest. A directory or a prefix needs --to if keys have",
@@ -82,6 +86,8 @@ export const rollbackCommand = defineCommand({
       );
     if ("place" in source && call.flags.has("author"))
       throw usageError("a backup has no authors, so --author does not go with --backup", rollbackCommand);
+    if (call.flags.has("partial") && !call.flags.has("author"))
+      throw usageError("--partial needs --author", rollbackCommand);
     checkCanConfirm(context, call, rollbackCommand);
     return withClient(context, call.settings, async (client) => {
       const rolling = { context, call, client, key, range };
@@ -100,17 +106,21 @@ interface Rolling {
 }
 
 async function fromHistory(rolling: Rolling, moment: GivenMoment): Promise<number> {
-  const { call, client, range } = rolling;
+  const { context, call, client, range } = rolling;
   const author = call.flags.get("author")?.toString();
-  const plan = {
-    ...(await planRollback(client, rangeOptions(range), await targetAt(client, moment))),
-    author,
-  };
+  const plan = await planRollback(client, rangeOptions(range), await targetAt(client, moment));
+  const isPartial = call.flags.has("partial");
+  const ofAuthor =
+    author === undefined ? undefined : await planAuthorRollback(client, { ...plan, author, isPartial });
+  if (ofAuthor?.deletedUsers.length)
+    context.stderr.write(
+      `kvraft: deleted users have changed these keys too: ${ofAuthor.deletedUsers.join(", ")}; to take back their writes, give each as --author\n`,
+    );
   return rollBack(rolling, {
     way: `from revision ${plan.revision} to ${plan.to}`,
     again: `roll back to revision ${plan.to} again`,
-    steps: (nowMs) => rollbackSteps(client, plan, nowMs),
-    json: (summary, isDryRun) => rollbackJson(plan, summary, isDryRun, call.settings.encoding),
+    steps: (nowMs) => (ofAuthor ? authorSteps(client, ofAuthor, nowMs) : rollbackSteps(client, plan, nowMs)),
+    json: (summary, isDryRun) => rollbackJson(ofAuthor ?? plan, summary, isDryRun, call.settings.encoding),
   });
 }
 
@@ -160,8 +170,13 @@ function rollBack(
     verbs: { question: "Roll back", would: "would roll back", did: "rolled back" },
     preview: previewSteps,
     apply: (steps, onRevision) => applySteps(client, steps, { again, onRevision }),
-    conflictText: (keys) =>
-      `; left ${keys} that ${call.flags.has("author") ? "others have changed too" : "changed after the preview"}`,
+    conflictText: (keys) => `; left ${keys} that ${conflictCause(call)}`,
     prefix: key,
   });
+}
+
+function conflictCause({ flags }: Rolling["call"]): string {
+  if (!flags.has("author")) return "changed after the preview";
+  if (flags.has("partial")) return "others have changed too";
+  return "others have changed too, or that share a revision with such a key; --partial takes back the latter";
 }

@@ -7,7 +7,6 @@ import type { KVClient } from "../kv-client.ts";
 import { KVError, withoutPromise } from "../kv-error.ts";
 import { presentRevisionOf } from "../reads/present-revision.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
-import { authorSharesOf } from "./author-keys.ts";
 import { compare } from "./comparisons.ts";
 import { operations } from "./operations.ts";
 
@@ -26,8 +25,6 @@ export interface RollbackPlan {
   readonly to: number;
   /** The revision of the preview. A key that has changed since then is not touched. */
   readonly revision: number;
-  /** Only the keys that this user has changed since `to` go back. One that others have changed too is a conflict. */
-  readonly author?: string | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -53,6 +50,8 @@ export interface RollbackStep {
   readonly modified: number;
   /** What the step adds to a transaction. The present value counts, because a comparison may read it. */
   readonly bytes: number;
+  /** Steps of one group follow each other, and share a transaction if they fit. A conflict leaves out the rest of its group. */
+  readonly group?: object | undefined;
 }
 
 export interface RollbackSummary {
@@ -66,6 +65,10 @@ const samplesMax = 20;
 /** One transaction takes this many keys, or this many bytes, or a single larger key. */
 const batchKeysMax = 4_000;
 const batchBytesMax = 4 * 1024 * 1024;
+/** A plan that lists its keys reads this many at a time, and holds two values of each in memory. */
+export const readKeysMax = 64;
+/** The estimated memory of a key in such a plan, besides its bytes. */
+export const keyOverheadBytes = 200;
 
 /** Reads a revision, or a duration with a unit. */
 export function parseRollbackTarget(text: string): RollbackTarget | undefined {
@@ -87,20 +90,14 @@ export async function planRollback(
   return { range, to, revision };
 }
 
-export async function* rollbackSteps(
+export function rollbackSteps(
   client: RollbackClient,
-  { range, signal, to, revision, author }: RollbackPlan,
+  { range, signal, to, revision }: RollbackPlan,
   nowMs: number,
 ): AsyncGenerator<RollbackStep> {
   const keys = { ...range, ...(signal && { signal }) };
   const read = (revision: number) => client.scan({ ...keys, revision });
-  const steps = stepsBetween(read(to), read(revision), nowMs);
-  if (author === undefined) return yield* steps;
-  const shareOf = await authorSharesOf(client, author, { ...keys, since: to, revision });
-  for await (const step of steps) {
-    const share = shareOf(step.key);
-    if (share !== "none") yield share === "alone" ? step : { ...step, action: "conflict" };
-  }
+  return stepsBetween(read(to), read(revision), nowMs);
 }
 
 /** Yields a step for each key that differs between two sorted lists, in the order of the keys. */
@@ -178,9 +175,11 @@ export async function applySteps(
   { again, onRevision, stopsAtConflict = false }: ApplyOptions,
 ): Promise<RollbackSummary> {
   const summary = emptySummary();
-  let [batch, bytes] = [[] as RollbackStep[], 0];
-  const write = async (): Promise<void> => {
-    const revision = await applyBatch(client, batch, summary, stopsAtConflict);
+  const batch: RollbackStep[] = [];
+  let bytes = 0;
+  const failedGroups = new Set<RollbackStep["group"]>();
+  const write = async (steps: readonly RollbackStep[]): Promise<void> => {
+    const revision = await applyBatch(client, steps, summary, failedGroups, stopsAtConflict);
     if (revision !== undefined) onRevision?.(revision);
   };
   try {
@@ -189,15 +188,17 @@ export async function applySteps(
         note(summary, step.action, step.key);
         continue;
       }
-      if (batch.length === batchKeysMax || bytes + step.bytes > batchBytesMax) {
-        await write();
+      while (batch.length === batchKeysMax || (batch.length > 0 && bytes + step.bytes > batchBytesMax)) {
+        const groupStart =
+          step.group === undefined ? -1 : batch.findIndex(({ group }) => group === step.group);
+        await write(batch.splice(0, groupStart > 0 ? groupStart : batch.length));
         if (stopsAtConflict && summary.counts.conflict > 0) return summary;
-        [batch, bytes] = [[], 0];
+        bytes = batch.reduce((sum, each) => sum + each.bytes, 0);
       }
       batch.push(step);
       bytes += step.bytes;
     }
-    await write();
+    await write(batch);
     return summary;
   } catch (error) {
     const done = changesIn(summary);
@@ -213,26 +214,31 @@ export function changesIn({ counts }: RollbackSummary): number {
 
 /**
  * Writes the steps in one transaction, and returns its revision. Unless it `stopsAtConflict`, it tries again without keys
- * that have changed.
+ * that have changed, and without their groups, which it adds to `failedGroups`.
  */
 async function applyBatch(
   client: RollbackClient,
   batch: readonly RollbackStep[],
   summary: RollbackSummary,
+  failedGroups: Set<RollbackStep["group"]>,
   stopsAtConflict: boolean,
 ): Promise<number | undefined> {
-  for (let steps = batch; steps.some(isWrite);) {
+  const without = (steps: readonly RollbackStep[], changed: ReadonlySet<RollbackStep>): RollbackStep[] =>
+    steps.filter((step) => {
+      const isConflict = changed.has(step) || failedGroups.has(step.group);
+      if (isConflict) note(summary, "conflict", step.key);
+      return !isConflict;
+    });
+  for (let steps = without(batch, new Set()); steps.some(isWrite);) {
     const revision = await tryToWrite(client, steps);
     if (revision !== undefined) {
       for (const { action, key } of steps) note(summary, action, key);
       return revision;
     }
     const records = await client.getMany(steps.map(({ key }) => key));
-    steps = steps.filter(({ key, modified }, at) => {
-      const isUnchanged = (records[at]?.modified ?? 0) === modified;
-      if (!isUnchanged) note(summary, "conflict", key);
-      return isUnchanged;
-    });
+    const changed = steps.filter(({ modified }, at) => (records[at]?.modified ?? 0) !== modified);
+    for (const { group } of changed) if (group !== undefined) failedGroups.add(group);
+    steps = without(steps, new Set(changed));
     if (stopsAtConflict && steps.length < batch.length) break;
   }
   return undefined;

@@ -8,12 +8,14 @@ import {
   applySteps,
   changesIn,
   emptySummary,
+  keyOverheadBytes,
   note,
   previewSteps,
   type RollbackClient,
   type RollbackPlan,
   type RollbackStep,
   type RollbackSummary,
+  readKeysMax,
   stepFor,
 } from "./rollback.ts";
 
@@ -46,10 +48,6 @@ export interface UndoPlan extends Pick<RollbackPlan, "revision" | "signal"> {
   /** By `to`, and then by key. */
   readonly keys: readonly UndoneKey[];
 }
-
-/** An undo reads this many keys at a time, and holds two values of each in memory. */
-const readKeysMax = 64;
-const keyOverheadBytes = 200;
 
 export async function planUndo(client: UndoClient, request: UndoRequest): Promise<UndoPlan> {
   const revisions = [...new Set(request.revisions)].sort((a, b) => a - b);

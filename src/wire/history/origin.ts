@@ -30,6 +30,10 @@ export function originFrom(
   };
 }
 
+export function isDeletedUser(user: string | undefined): user is string {
+  return user?.startsWith("id:") === true;
+}
+
 export function encodeOrigin(writer: ByteWriter, { timeMs = 0, user = "" }: ChangeOrigin): void {
   writer.varint(timeMs);
   writer.bytes(toUtf8(user));

@@ -55,7 +55,7 @@ test("a bad deploy is taken back, and the changes of other users stay", async ()
   expect(await admin(`rollback --author deploy --to ${good} --yes`)).toMatchObject({
     code: 1,
     stdout: expect.stringMatching(
-      /conflict a\/both\nrolled back 4 keys .*; left 1 key that others have changed too\n$/,
+      /conflict a\/both\nrolled back 4 keys .*; left 1 key that others have changed too, .* --partial .*\n$/,
     ),
   });
   expect((await admin("list a/")).stdout).toBe(

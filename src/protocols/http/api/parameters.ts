@@ -91,7 +91,9 @@ export const parameters = {
   },
   previewed: whole("The revision of a dry run. A key that has changed since then is a conflict."),
   dryRun: flag("Only shows what would change."),
-  partial: flag("Takes back the other keys if some have changed since. Without it, the answer is then 409."),
+  partial: flag(
+    "Also takes back the keys that share a revision with a conflict. Without it, an undo then gets 409.",
+  ),
   limit: whole(`The maximum number of rows. Default: ${listRowsDefault}.`, listRowsMax),
   depth: whole("How many levels of prefixes are listed. Default: 1.", usageDepthMax),
   keys: flag("Lists only the keys."),

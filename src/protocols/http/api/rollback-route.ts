@@ -1,3 +1,4 @@
+import { authorSteps, planAuthorRollback } from "../../../client/writes/author-rollback.ts";
 import { applySteps, planRollback, previewSteps, rollbackSteps } from "../../../client/writes/rollback.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { rangeOfPrefix } from "../../../wire/key-range.ts";
@@ -13,27 +14,35 @@ export const rollbackRoute: Route = {
   name: "rollback",
   kind: "transaction",
   summary: "Put the keys with a prefix back as they were, or show what that would change",
-  query: ["prefix", "to", "author", "previewed", "dryRun", "all", "encoding"],
+  query: ["prefix", "to", "author", "partial", "previewed", "dryRun", "all", "encoding"],
   required: { to: { description: parameters.to.description, schema: parameters.to.schema } },
   responses: { 200: "Rollback" },
   async answer({
     client,
     host,
     exchange,
-    given: { prefix = emptyBytes, to, author, previewed, dryRun = false, all },
+    given: { prefix = emptyBytes, to, author, partial = false, previewed, dryRun = false, all },
   }) {
     if (to === undefined) throw badRequest("to is missing; give a revision, or a duration such as 10m");
     if (prefix.length === 0 && all !== true)
       throw badRequest("prefix is empty or missing; give one, or add all=1 to roll back all keys");
     if (previewed !== undefined && !("revision" in to && to.revision <= previewed))
       throw badRequest("previewed needs the revision in the field to of the same preview");
+    if (partial && author === undefined)
+      throw badRequest("partial needs author; give both, or leave out partial");
     const { start, end } = rangeOfPrefix(prefix);
     const present = await planRollback(client, { start, ...(end && { end }) }, to);
-    const plan = { ...present, revision: previewed ?? present.revision, author, signal: exchange.signal };
-    const steps = rollbackSteps(client, plan, host.env.clock.wallMs());
+    const plan = { ...present, revision: previewed ?? present.revision, signal: exchange.signal };
+    const onGrowth = (bytes: number): void => exchange.hold(bytes);
+    const ofAuthor =
+      author === undefined
+        ? undefined
+        : await planAuthorRollback(client, { ...plan, author, isPartial: partial, onGrowth });
+    const nowMs = host.env.clock.wallMs();
+    const steps = ofAuthor ? authorSteps(client, ofAuthor, nowMs) : rollbackSteps(client, plan, nowMs);
     const summary = await (dryRun
       ? previewSteps(steps)
       : applySteps(client, steps, { again: `roll back to revision ${plan.to} again` }));
-    return jsonResponse(rollbackJson(plan, summary, dryRun));
+    return jsonResponse(rollbackJson(ofAuthor ?? plan, summary, dryRun));
   },
 };

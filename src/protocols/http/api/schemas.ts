@@ -59,7 +59,7 @@ export const schemas = {
     { folders: keys, next: text, nextQuery: text, count: whole },
   ),
   Deleted: open({ deleted: whole, revisions: listOf(whole) }),
-  Rollback: open({ dryRun: truth, to: whole, revision: whole, ...effects }),
+  Rollback: open({ dryRun: truth, to: whole, revision: whole, ...effects }, { deletedUsers: listOf(text) }),
   Undo: open({ dryRun: truth, undone: listOf(whole), revision: whole, ...effects }),
   Changes: open({
     changes: listOf(
