@@ -4,7 +4,6 @@ import { Scope } from "../../env/tasks/scope.ts";
 import { type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
 import type { SessionStamp } from "../../wire/command-head.ts";
-import { failedCall } from "../call-options.ts";
 import { attemptTimeoutMs, lastMomentMs, noneAsked } from "../client-limits.ts";
 import { type KVError, refusalError, unchanged } from "../kv-error.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
@@ -29,6 +28,8 @@ export class StampedWrite implements Sender {
   readonly #write: QueuedWrite;
   readonly #stamp: SessionStamp;
   #lastFailure = noneAsked;
+  /** Whether the servers have answered with a result that this request cannot have. */
+  #isReused = false;
 
   /** `client` closes with the client. */
   constructor(client: Scope, search: LeaderSearch, asked: WriteRequest, stamp: SessionStamp) {
@@ -40,7 +41,7 @@ export class StampedWrite implements Sender {
       try {
         return asked.read(payload, head);
       } catch (error) {
-        if (error instanceof DecodeError) return failedCall(reusedNumber(asked.name));
+        this.#isReused = error instanceof DecodeError;
         throw error;
       }
     };
@@ -78,6 +79,10 @@ export class StampedWrite implements Sender {
       this.#scope.close();
       this.#search.found(attempt.end);
       return answer(write, reply);
+    }
+    if (this.#isReused) {
+      this.#scope.close();
+      return fail(write, reusedNumber(write.name));
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
     // The session has one write in flight, so no missing number is on its way.
