@@ -14,7 +14,7 @@
  * - The session was created later than every session that the table has evicted.
  *
  * An expired session fails the first test, because it was last active no earlier than its creation, and an evicted one fails
- * the second. The table sees only committed entries, so it does not matter which leaders have appended the copies of a command.
+ * the second. The table sees only committed entries, so it does not matter which leaders have appended the copies.
  *
  * All sessions together may keep gigabytes of results. So the results of the least recently used ones are only in the store:
  * these sessions are "parked". That is not replicated, and changes no answer.

@@ -1,7 +1,7 @@
 import { clusterCalls } from "../api/calls/cluster.ts";
 import type { Replica } from "../replica/replica.ts";
 import { closedAttemptsLevel } from "../wire/feature-level.ts";
-import { type AttemptId, type Closing, isOver } from "./attempt-outcome.ts";
+import { type AttemptClosing, type AttemptId, isOver } from "./attempt-outcome.ts";
 
 export type CloserSources = Pick<Replica, "driver" | "levelRaiser" | "machine" | "peers" | "raft">;
 
@@ -14,14 +14,14 @@ export class AttemptCloser {
   /** The newest attempt that will get no reply. */
   #unanswered: AttemptId = { number: 0, term: 0 };
   #isAsking = false;
-  #closing: Closing | undefined;
+  #closing: AttemptClosing | undefined;
 
   constructor(replica: CloserSources) {
     this.#replica = replica;
   }
 
   /** The last answer of a leader. */
-  get closing(): Closing | undefined {
+  get closing(): AttemptClosing | undefined {
     return this.#closing;
   }
 

@@ -8,7 +8,7 @@
  * 2. The leader of the attempt's own term has closed the attempt, and the origin has applied the index that this leader
  *    named. The leader appends the tag at no later index, whether it commits or not.
  *
- * A closing says nothing about an attempt of an earlier term. The closing leader may never commit. An earlier leader can then
+ * A closing says nothing about an attempt of an earlier term. The closing leader may never commit. An earlier leader can
  * return, as in figure 8 of the Raft paper, and commit its own entries at the named index, with the tag behind them.
  */
 
@@ -21,12 +21,12 @@ export interface AttemptId {
 }
 
 /** The promise of the leader of `term` that it appends no attempt up to `number` behind `index`. */
-export interface Closing extends AttemptId {
+export interface AttemptClosing extends AttemptId {
   readonly index: Index;
 }
 
 /** Whether a member that has applied the log up to `applied` has passed each entry that may have the attempt's tag. */
-export function isOver(attempt: AttemptId, applied: EntryId, closing: Closing | undefined): boolean {
+export function isOver(attempt: AttemptId, applied: EntryId, closing: AttemptClosing | undefined): boolean {
   if (attempt.term < applied.term) return true;
   if (closing === undefined || closing.term !== attempt.term) return false;
   return attempt.number <= closing.number && closing.index <= applied.index;

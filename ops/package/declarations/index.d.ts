@@ -947,7 +947,7 @@ interface ClientEnv {
  * - `ErrQuota`          the leader is over its quota or a disk is full, and the write needs space; nothing was appended
  * - `ErrStandby`        the cluster follows a source, or cannot change its role like this; nothing was changed
  * - `ErrFenced`         the cluster has stopped for its successor; nothing was changed
- * - `ErrKeyReused`      an Idempotency-Key of HTTP, or a number of Kvraft-Session, was used for another request; nothing was changed
+ * - `ErrKeyReused`      HTTP's Idempotency-Key or session number was used for another request; nothing was changed
  * - `ErrKeyLimit`       the user has too many recent idempotency keys; nothing was appended
  * - `ErrOutOfBounds`    the sum would be below the counter's `min` or above its `max`; nothing was changed
  */

@@ -114,7 +114,8 @@ async function fromHistory(rolling: Rolling, moment: GivenMoment): Promise<numbe
     author === undefined ? undefined : await planAuthorRollback(client, { ...plan, author, isPartial });
   if (ofAuthor?.deletedUsers.length)
     context.stderr.write(
-      `kvraft: deleted users have changed these keys too: ${ofAuthor.deletedUsers.join(", ")}; to take back their writes, give each as --author\n`,
+      `kvraft: deleted users have changed these keys too: ${ofAuthor.deletedUsers.join(", ")}; ` +
+        "to take back their writes, give each as --author\n",
     );
   return rollBack(rolling, {
     way: `from revision ${plan.revision} to ${plan.to}`,

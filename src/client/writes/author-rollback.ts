@@ -1,6 +1,6 @@
 /**
- * Takes back the writes of one user. A key gets the state before that user's last unbroken run of writes. It is a conflict if
- * others have written it since. Unless the rollback is partial, each of the user's revisions is taken back whole or not at all.
+ * Takes back the writes of one user. A key gets the state before that user's last unbroken run of writes. It is a conflict
+ * if others have written it since. Unless the rollback is partial, each revision is taken back whole or not at all.
  */
 import { type Bytes, compareBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { printableQuote } from "../../rpc/printable.ts";

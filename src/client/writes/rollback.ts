@@ -50,7 +50,7 @@ export interface RollbackStep {
   readonly modified: number;
   /** What the step adds to a transaction. The present value counts, because a comparison may read it. */
   readonly bytes: number;
-  /** Steps of one group follow each other, and share a transaction if they fit. A conflict leaves out the rest of its group. */
+  /** Steps of one group follow each other, and share a transaction if they fit. A conflict stops its whole group. */
   readonly group?: object | undefined;
 }
 
