@@ -120,7 +120,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
       throw new TypeError(
         `Cannot use ${shown(cluster)} as a cluster: wanted a URL such as kvraft://db1:5001, or a client`,
       );
-    checkOptions("make the database", options, optionsOf.clusterLevel);
+    // Level passes any option on to hooks. With a URL, an unknown one may be a misspelt option of the client.
+    if (typeof cluster === "string") checkOptions("make the database", options, optionsOf.clusterLevel);
     const { prefix = "", openPrefix, ...others } = options;
     checkPrefix(prefix, { openPrefix });
     const space = new LevelKeys(keyOf(prefix));

@@ -81,7 +81,7 @@ test(
       ["no options", () => client.transact((tx) => tx.get("kept", { timeoutMs: 5 }))],
       ["type, key", () => client.batch([{ type: "delete", key: "kept", note: "" }])],
       ["use client.transact", () => client.namespace("app/").transaction(() => {})],
-      ["valueEncoding", () => new KvraftClusterLevel(client, { errorIfExists: true })],
+      ["valueEncoding", () => new KvraftClusterLevel("a:1", { pasword: "secret" })],
     ];
     for (const [listed, call] of calls) {
       const error = await errorOf((async () => call())());
