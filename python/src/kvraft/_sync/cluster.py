@@ -191,7 +191,9 @@ class Cluster:
             if connection is not None and connection is not call.waiting:
                 connection.close()
             if isinstance(failure, NoAnswer) and now() < call.deadline:
-                if not isinstance(failure, _Again):
+                # A search replaces all connections, which would only add to the load of a busy server that is alone.
+                is_alone = isinstance(failure, _Busy) and len(self.router.servers) == 1
+                if not isinstance(failure, _Again) and not is_alone:
                     self.router.leave(route)
             elif not request.waits:
                 self.router.note_abandoned(route, started_at, min(FIRST_ATTEMPT, self.timeout / 2))
