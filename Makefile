@@ -51,7 +51,7 @@ unit searches: dist/notices
 e2e test-landing test-rest: build dist/bytecode/kvraft
 unit: ## Tests of the parts, in process
 searches: ## The simulator with its canaries, and crashes at every step of the log and the store
-e2e: ## Tests of the built binary and the package: kill -9, damage, the README's commands
+e2e: ## Tests of the built binary and the package: kill -9, damage, the README's commands (needs Python)
 test-landing: ## What a change must pass after `make test`, with fixed seeds (needs Debian, Go, Python, micromamba)
 test-rest: ## What `make test` leaves out of unit, e2e and searches. SLOW=1 tries more seeds
 test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed in the cache directory (needs Debian, Go, Python, micromamba): ONLY=nginx, LANES=2

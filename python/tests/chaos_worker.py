@@ -1,4 +1,4 @@
-"""A worker of `make chaos-python`. It counts, takes a lock and watches until its input ends, and prints what it sees.
+"""A worker of `make chaos-python`. It counts, also in bulk and in forks, takes a lock and watches, and prints all that.
 
 Usage: chaos_worker.py sync|aio SEED WORKERS [FAULT], where FAULT is a deliberate one of `plant`.
 """
@@ -13,6 +13,8 @@ import sys
 import threading
 import time
 import traceback
+import warnings
+from concurrent.futures import ThreadPoolExecutor
 
 from blocking import Blocking
 
@@ -24,6 +26,8 @@ form, seed, workers, *faults = sys.argv[1:]
 choices = random.Random(seed)
 stop = threading.Event()
 TTL = 2
+BULK = 300
+warnings.filterwarnings("ignore", ".*use of fork", DeprecationWarning)
 
 
 def tell(kind, **fields):
@@ -61,6 +65,39 @@ def plant(fault):
 def count():
     while not stop.wait(choices.uniform(0, 0.02)):
         tell("sum", value=db.increment("counted/n"))
+
+
+def count_in_bulk():
+    async def gather():
+        return await asyncio.gather(*[db._target.increment("counted/n") for _ in range(BULK)])
+
+    while not stop.wait(choices.uniform(2, 10)):
+        if form == "sync":
+            with ThreadPoolExecutor(64) as pool:
+                sums = list(pool.map(db.increment, ["counted/n"] * BULK))
+        else:
+            sums = asyncio.run_coroutine_threadsafe(gather(), loop).result()
+        for value in sums:
+            tell("sum", value=value)
+
+
+def count_in_forks():
+    """Each child uses the client of its parent, whose other threads are in the middle of their calls."""
+    while not stop.wait(choices.uniform(0, 1)):
+        if (child := os.fork()) == 0:
+            try:
+                value = (
+                    db.increment("counted/n")
+                    if form == "sync"
+                    else asyncio.run(db._target.increment("counted/n"))
+                )
+                tell("sum", value=value)
+            except Exception:
+                tell("failure", text=traceback.format_exc())
+            finally:
+                os._exit(0)
+        if status := os.waitpid(child, 0)[1]:
+            tell("failure", text=f"a child has ended with the status {status}")
 
 
 def hold():
@@ -109,7 +146,7 @@ else:
     start(loop.run_forever)
     db = Blocking(kvraft.aio.connect(timeout=120), loop)
 follower = start(follow)
-writers = [start(work) for work in (count, count, hold)]
+writers = [start(work) for work in (count, count, count_in_bulk, count_in_forks, hold)]
 sys.stdin.read()
 stop.set()
 for writer in writers:

@@ -24,7 +24,7 @@ test("after a restore, a watch ends and a registration warns, although the URL n
         () => undefined,
         (error) => error,
       );
-    expect((await until("the end of the cache", read)).code).toBe("Unreachable");
+    expect((await until("the end of the cache", read)).message).toContain("restart");
   });
 });
 
