@@ -15,7 +15,10 @@ export interface ListedLock {
 
 const slash = 0x2f;
 
-/** Yields the locks whose names begin with `prefix`. `bytesMax` bounds what is read for each. */
+/**
+ * Yields the locks whose keys begin with `prefix`, so "NAME/" also finds the lock NAME. `bytesMax` bounds what is read for
+ * each.
+ */
 export async function* listedLocks(
   client: ListingClient,
   prefix: Bytes,
@@ -23,7 +26,7 @@ export async function* listedLocks(
 ): AsyncGenerator<ListedLock, undefined> {
   const seen = new Set<string>();
   for await (const key of contenderKeys(client, prefix)) {
-    if (key.lastIndexOf(slash) < Math.max(1, prefix.length)) continue;
+    if (key.lastIndexOf(slash) < Math.max(1, prefix.length - 1)) continue;
     const name = lockNameOf(key);
     if (seen.has(toHex(name))) continue;
     seen.add(toHex(name));
@@ -101,6 +104,6 @@ export function queueBytesOf(records: readonly ScannedRecord[]): number {
   return records.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-export function lockNameOf(key: Bytes): Bytes {
+function lockNameOf(key: Bytes): Bytes {
   return key.subarray(0, key.lastIndexOf(slash));
 }

@@ -59,6 +59,18 @@ export function originJson({ timeMs, user }: ChangeOrigin): { time?: string; use
   };
 }
 
+/** Returns the JSON fields of a lock. `origin` is that of the revision at which the holder has asked for the lock. */
+export function lockJson(
+  name: Bytes,
+  queue: readonly (KeyRecord & { readonly key: Bytes })[],
+  origin: ChangeOrigin,
+  encoding?: Encoding,
+): object {
+  const [holder, ...waiters] = queue.map((record) => recordJson(record.key, record, encoding));
+  const { user, time: since } = originJson(origin);
+  return { ...jsonField("name", name, encoding), user, since, holder, waiters };
+}
+
 export function versionJson(key: Bytes, version: KeyVersion, encoding?: Encoding): object {
   const { isDeleted, revision } = version;
   const fields = isDeleted

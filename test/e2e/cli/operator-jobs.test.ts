@@ -83,6 +83,15 @@ test("a colleague who may only read sees who holds the locks of a prefix", async
   await Promise.all([client.close(), root.close()]);
 });
 
+test("a user who may take only one lock sees who holds it, and since when", async () => {
+  const { run, client } = await added("worker --prefix nightly/");
+  await client.lock("nightly");
+  const { name, user, since } = JSON.parse((await run("locks --prefix nightly/ -o json")).stdout);
+  expect([name, user]).toEqual(["nightly", "worker"]);
+  expect(Math.abs(Date.parse(since) - Date.now())).toBeLessThan(120_000);
+  await client.close();
+});
+
 test("--read-only takes over no role that may write", async () => {
   for (const line of ["role add left", "role grant left readwrite --prefix d/"]) await admin(line);
   expect((await admin("user add left --prefix d/ --read-only --url")).stderr).toContain("role delete");

@@ -1,10 +1,11 @@
 import { compare, operations, type ScannedRecord } from "../../../client/kv-client.ts";
-import { listedLocks, lockNameOf, queueBytesOf } from "../../../client/lock/listed-locks.ts";
+import { listedLocks, queueBytesOf } from "../../../client/lock/listed-locks.ts";
 import { LockQueue } from "../../../client/lock/lock-queue.ts";
-import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes } from "../../../lib/bytes.ts";
+import type { ChangeOrigin } from "../../../wire/history/origin.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
-import { jsonField, recordJson } from "../../json/records.ts";
+import { jsonField, lockJson } from "../../json/records.ts";
 import { httpListBytesMax } from "../api-limits.ts";
 import { ListPage } from "./list-page.ts";
 import { LockRequest } from "./lock-request.ts";
@@ -77,20 +78,20 @@ async function unlock(call: ApiCall): Promise<HttpResponse> {
 }
 
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
-  const page = new ListPage<ScannedRecord[]>(call);
+  const page = new ListPage<{ name: Bytes; queue: ScannedRecord[]; origin: ChangeOrigin }>(call);
+  const locks = listedLocks(call.client, call.given.prefix ?? emptyBytes, httpListBytesMax);
   let isIncomplete = false;
-  for await (const { queue } of listedLocks(call.client, call.given.prefix ?? emptyBytes, httpListBytesMax)) {
+  for await (const { name, queue } of locks) {
     if (queue === undefined) isIncomplete = true;
-    else page.add(queue, queueBytesOf(queue));
-    if (page.more) break;
+    else {
+      const origin = await call.host.originOf(call, queue[0]!.key, queue[0]!.created);
+      if (!page.add({ name, queue, origin }, queueBytesOf(queue))) break;
+    }
   }
   page.more ||= isIncomplete;
   return page.response(() => ({
     locks: page.rows
-      .sort(([a], [b]) => compareBytes(lockNameOf(a!.key), lockNameOf(b!.key)))
-      .map((queue) => {
-        const [holder, ...waiters] = queue.map((record) => recordJson(record.key, record));
-        return { ...jsonField("name", lockNameOf(queue[0]!.key)), holder, waiters };
-      }),
+      .sort((a, b) => compareBytes(a.name, b.name))
+      .map(({ name, queue, origin }) => lockJson(name, queue, origin)),
   }));
 }

@@ -27,8 +27,10 @@ test("HTTP and the library exclude each other, and get the lock in the order of 
   const held = await world.ask(`POST /v1/locks/job?lease=${first}&holder=worker-1`);
   expect(held.json).toEqual({ key: `job/${first}`, fence: expect.any(Number) });
   expect(await world.wait(client.leaderOf("job"))).toMatchObject({ created: held.json.fence, lease: first });
-  expect((await world.ask("GET /v1/locks")).json.locks).toMatchObject([{ holder: { value: "worker-1" } }]);
-  for (const [prefix, count] of Object.entries({ jo: 1, "job/": 0, k: 0 }))
+  expect((await world.ask("GET /v1/locks")).json.locks).toMatchObject([
+    { holder: { value: "worker-1" }, since: expect.stringMatching(/^\d{4}-.*Z$/) },
+  ]);
+  for (const [prefix, count] of Object.entries({ jo: 1, "job/": 1, [`job/${first[0]}`]: 0, k: 0 }))
     expect((await world.ask(`GET /v1/locks?prefix=${prefix}`)).json.locks).toHaveLength(count);
   await expect(world.wait(client.lock("job", { waitMs: 0 }))).rejects.toMatchObject({ code: "Locked" });
   const second = client.lock("job");
