@@ -251,6 +251,22 @@ const configurationFields = {
 /** What a member's configuration said when it was last read. */
 export interface ConfigurationStatus extends Shape<typeof configurationFields> {}
 
+const historyFields = {
+  /** The oldest revision that can be read. `undo` can take back the later ones. */
+  oldestRevision: withDefault(numberField, 1),
+  /** About when the oldest kept write was made, in ms since 1970. Absent if none is kept, or if that is unknown. */
+  sinceMs: numberField,
+  /**
+   * The setting of `history` that is most used up, and so ends the history. Absent if only clients compact, and on a
+   * standby.
+   */
+  limit: word<"revisions" | "age" | "bytes">(),
+  /** The value of that setting, in revisions, ms or bytes. */
+  limitValue: numberField,
+};
+/** How far back a cluster's history reaches. */
+export interface HistoryStatus extends Shape<typeof historyFields> {}
+
 const conditionFields = {
   /** A stable name in PascalCase, such as `NoQuorum`. Later versions add codes. */
   code: withDefault(textField, ""),
@@ -291,6 +307,8 @@ const statusFields = {
   firstIndex: numberField,
   lastIndex: numberField,
   revision: numberField,
+  /** Only a leader reports it. */
+  history: record<HistoryStatus>(historyFields),
   /** Present while the node's data directory is over its quota, or a full disk makes the cluster refuse new data. */
   isOverQuota: flagField,
   /**

@@ -139,6 +139,18 @@ export class StateReader {
     return this.#findRow((row) => all - row.bytesBefore >= bytes);
   }
 
+  /** The head of the history's oldest row of events. Undefined if the history has no write. Throws as the store does. */
+  get oldestRow(): RowHead | undefined {
+    return this.compactRevision < this.revision
+      ? this.state.events.headOf(this.compactRevision + 1)
+      : undefined;
+  }
+
+  /** The size of all writes since the cluster began, as `history.bytes` counts it. */
+  get eventBytes(): number {
+    return this.state.events.bytes;
+  }
+
   /** The time of the last applied command, in ms on the clock that the cluster uses to expire leases. Never goes back. */
   get clockMs(): number {
     return this.state.clockMs;

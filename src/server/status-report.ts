@@ -84,6 +84,7 @@ function reportMember(node: Node): StatusReport {
     level: machine.featureLevel,
     upgrade: node.upgradeStatus,
     revision: machine.revision,
+    history: raft.isLeader ? node.replica.history.status : undefined,
     leases: machine.leases.size,
     firstIndex,
     lastIndex: last.index,

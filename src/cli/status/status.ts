@@ -16,6 +16,7 @@ import { withBriefClient } from "../with-client.ts";
 import { backupLines } from "./backup-lines.ts";
 import { ownLines, slowPartsOf } from "./condition-lines.ts";
 import { counterTable } from "./counter-table.ts";
+import { historyLines } from "./history-lines.ts";
 import { warnOfNeedlessLogin } from "./needless-login.ts";
 import { standbyLines } from "./standby-lines.ts";
 
@@ -61,6 +62,7 @@ export const statusCommand = defineCommand({
     "  unreachable  does not answer within 1s or --timeout; the reason is shown",
     "",
     "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
+    "A line tells how far back undo reaches, and which limit of the setting history is nearest to ending that.",
     "With the setting backup, a line tells the age of the last good backup.",
     "On a standby and on its source, a line tells the role and the lag.",
     "If the command has a login although authentication is disabled, a warning on stderr says so.",
@@ -186,6 +188,7 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
         ({ address, role, nodeId }) =>
           `${address}: is reserved for a ${role} (${nodeId}), and has not started`,
       ),
+      ...historyLines(leaderOf(nodes)),
       ...backupLines(nodes),
       ...standbyLines(clusterRoleOf(nodes)),
       ...shared.map(({ message }) => message),

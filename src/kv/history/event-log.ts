@@ -199,6 +199,11 @@ export class EventLog {
     return this.#rowOf(revision)?.timeMs;
   }
 
+  /** Returns the head of the row that has `revision`. Throws as the store does. */
+  headOf(revision: number): RowHead | undefined {
+    return this.#rowOf(revision);
+  }
+
   /**
    * Finds the last row (batch of events) that passes the test `isOld`, between the revisions `first` and `last`. Returns
    * the revision at which that row begins, or undefined if no row passes.

@@ -1,9 +1,12 @@
+import type { HistoryStatus } from "../../api/status.ts";
 import type { Steps } from "../../kv/execution.ts";
+import type { RowHead } from "../../kv/history/event-row.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { patiently } from "../../lib/cold-read.ts";
+import { ColdRead, patiently } from "../../lib/cold-read.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import { compactCommand } from "../../wire/command.ts";
+import { unknownWallMs } from "../../wire/history/event.ts";
 import type { ClusterTime } from "../cluster-time.ts";
 import type { UsedParts } from "../member-parts.ts";
 import type { Quota } from "../space/quota.ts";
@@ -58,6 +61,8 @@ export class HistoryCompaction {
    * oldest readable revision at that time: after the flush, the store can free the disk space of the history before it.
    */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
+  /** The history's oldest row, as read at `compactRevision`. A status must not wait for the disk. */
+  #oldest: { readonly compactRevision: number; readonly row: RowHead | undefined } | undefined;
 
   constructor(replica: Neighbours) {
     this.#replica = replica;
@@ -95,11 +100,10 @@ export class HistoryCompaction {
     const { clock, config, machine, raft, driver, time } = this.#replica;
     const nowMs = clock.monotonicMs();
     this.#freeSpace(nowMs);
+    if (driver.isReady) this.#readOldest();
     const waiting = this.#leading.term === raft.term ? this.#search : undefined;
     this.#search = undefined;
-    // A standby compacts where its source has.
-    const isAutomatic = config.history.automatic !== false && machine.role.role === "primary";
-    if (!driver.isReady || (!isAutomatic && !this.#isPressed)) return;
+    if (!driver.isReady || (!this.#isAutomatic && !this.#isPressed)) return;
     if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
     const isDue = waiting !== undefined || nowMs - this.#lookedAtMs >= config.history.leastMs / looksPerLeast;
     if (!isDue || !time.isRunning) return;
@@ -113,6 +117,51 @@ export class HistoryCompaction {
     } catch (error) {
       this.#cannotRead(error);
     }
+  }
+
+  get status(): HistoryStatus {
+    const { config, machine, time } = this.#replica;
+    this.#readOldest();
+    const row = this.#oldest?.row;
+    const { revisions, ageMs, bytes } = config.history;
+    const uses = [
+      {
+        limit: "age",
+        limitValue: ageMs,
+        used: row ? (time.isRunning ? time.leaseMs : machine.clockMs) - row.timeMs : ageMs,
+      },
+      { limit: "revisions", limitValue: revisions, used: machine.revision - machine.compactRevision },
+      { limit: "bytes", limitValue: bytes, used: row ? machine.eventBytes - row.bytesBefore : 0 },
+    ] as const;
+    const { limit, limitValue } = uses.reduce((a, b) =>
+      b.used * a.limitValue > a.used * b.limitValue ? b : a,
+    );
+    return {
+      oldestRevision: machine.compactRevision,
+      ...(row !== undefined && row.wallMs !== unknownWallMs && { sinceMs: row.wallMs }),
+      ...(this.#isAutomatic && { limit, limitValue }),
+    };
+  }
+
+  /** After a cold read, the next tick tries again. */
+  #readOldest(): void {
+    const { machine } = this.#replica;
+    const { compactRevision, revision } = machine;
+    if (compactRevision === revision) this.#oldest = undefined;
+    if (compactRevision === revision || this.#oldest?.compactRevision === compactRevision) return;
+    try {
+      const row = machine.withoutBlocking(() => machine.oldestRow, undefined);
+      if (!(row instanceof ColdRead)) this.#oldest = { compactRevision, row };
+    } catch (error) {
+      this.#oldest = { compactRevision, row: undefined };
+      this.#cannotRead(error);
+    }
+  }
+
+  /** A standby compacts where its source has. */
+  get #isAutomatic(): boolean {
+    const { config, machine } = this.#replica;
+    return config.history.automatic !== false && machine.role.role === "primary";
   }
 
   /**

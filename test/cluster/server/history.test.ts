@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { leaderOf } from "../../../src/api/cluster-health.ts";
+import { historyLines } from "../../../src/cli/status/history-lines.ts";
 import { defaultHistory } from "../../../src/config/defaults.ts";
 import { World } from "../../support/simulated/world.ts";
 
@@ -18,6 +20,23 @@ test("a cluster forgets old revisions by itself, and says which one is the oldes
   });
   const record = await world.wait(client.getRecord("a", { revision: last - 20 }));
   expect(record).toMatchObject({ modified: last - 20, created: first, count: 180 });
+  await world.wait(client.close());
+  await world.stop();
+});
+
+test.each([
+  [{}, /^history: reaches back \d+s, to revision 1 \(nearest limit: history.age 1h\)$/],
+  [{ revisions: 20 }, /^history: reaches back \d+s, to revision 31 \(nearest limit: history.revisions 20\)$/],
+  [{ bytes: 65_536 }, /\(nearest limit: history.bytes 64KiB\)$/],
+  [{ ageMs: 500 }, /^history: has no write to undo \(nearest limit: history.age 500ms\)$/],
+  [{ automatic: false }, /to revision 1$/],
+])("status says how far back the history reaches, and which limit ends it: %j", async (limits, line) => {
+  const world = new World(1);
+  world.machines[0].start({ history: { ...defaultHistory, ...limits, leastMs: 300 } });
+  const client = world.client();
+  for (let count = 0; count < 50; count++) await world.wait(client.put("a", "v".repeat(100)));
+  await world.run(2000);
+  expect(historyLines(leaderOf(await world.wait(client.status()))).join()).toMatch(line);
   await world.wait(client.close());
   await world.stop();
 });
