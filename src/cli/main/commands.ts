@@ -47,7 +47,7 @@ export const groups: readonly CommandGroup[] = [
   { title: "Keys and values", commands: keyCommands },
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
   { title: "Cluster", commands: [...clusterCommands, benchCommand] },
-  { title: "Users and roles", commands: [...accessCommands, envCommand] },
+  { title: "Users and roles", commands: [...accessCommands, authResetCommand, envCommand] },
   {
     title: "Certificates",
     commands: [
@@ -71,7 +71,6 @@ export const groups: readonly CommandGroup[] = [
       snapshotConvertCommand,
       snapshotKeygenCommand,
       doctorCommand,
-      authResetCommand,
     ],
   },
   {

@@ -22,7 +22,7 @@ const dailyCommands = [
     "import",
     "export",
   ],
-  ...["status", "health", "member list", "snapshot save"],
+  ...["status", "health", "console", "member list", "user add", "snapshot save"],
 ];
 
 export const helpCommand = defineCommand({

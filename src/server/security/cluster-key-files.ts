@@ -58,8 +58,9 @@ export class ClusterKeyFiles implements ClusterKeys {
   #read(path: string): Bytes {
     const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the ${titleOf(path)}: ${why}`);
     const advice =
-      "copy it there from another server, or from where you ran init; " +
-      'only a new cluster takes a new one, from "kvraft cert key"';
+      "copy it there from another server, or from where you ran init. " +
+      'For a new cluster, or if all copies are lost, give all servers one new key from "kvraft cert key": the data ' +
+      'stays, but each application needs a new URL from "kvraft user rotate"';
     let content: Bytes | undefined;
     try {
       content = this.#readFile(path, keyBytesMax);
