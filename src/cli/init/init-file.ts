@@ -14,6 +14,8 @@ export interface Answers {
   readonly etcd?: Address | undefined;
   /** A directory, or an address of S3. */
   readonly backupTo?: string | undefined;
+  /** The path of the key that encrypts the backups. */
+  readonly backupKey?: string | undefined;
   readonly rejoin?: boolean;
   /** Undefined if only this machine can reach the server. */
   readonly secure?: boolean | undefined;
@@ -23,7 +25,7 @@ export interface Answers {
 
 /** Returns the configuration file of a server, with a comment on each setting. */
 export function configurationOf(answers: Answers): string {
-  const { servers, me, dataDir, http, etcd, backupTo, rejoin, secure, clusterKey } = answers;
+  const { servers, me, dataDir, http, etcd, backupTo, backupKey, rejoin, secure, clusterKey } = answers;
   const part = (comment: string, setting: object) => `# ${comment}\n${stringify(setting, { lineWidth: 0 })}`;
   const listen = listenOf(answers);
   return [
@@ -47,9 +49,9 @@ export function configurationOf(answers: Answers): string {
     ),
     backupTo &&
       part(
-        "Where one of the servers saves a backup each hour. The same on each server, and all must share a directory.",
+        "A full backup each hour, and all changes between them. The same on each server, and all must share a directory.",
         {
-          backup: { to: backupTo },
+          backup: { to: backupTo, continuous: "5s", keyFile: backupKey },
         },
       ),
     http !== "off" &&

@@ -19,6 +19,7 @@ import { parseServerConfig } from "../../config/server-config.ts";
 import { wantedBackupTarget } from "../../config/special-readers.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { lookUpAnywhere } from "../../env/net/system-resolver.ts";
+import { newKeyFile, readKeyFile } from "../../env/storage/backup-keys.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { shellPath, shellWord } from "../../lib/text.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
@@ -30,6 +31,7 @@ import { stderrFor } from "../output/messages.ts";
 import { NewFile, writeNewFile } from "../output/new-file.ts";
 import { jsonLine } from "../output/output.ts";
 import { initFileName } from "../server/server-file.ts";
+import { keepAdvice, writeBackupKey } from "../snapshot/keygen.ts";
 import { type Answers, configurationOf, isName } from "./init-file.ts";
 import {
   dataDirQuestion,
@@ -76,8 +78,14 @@ export const initCommand = defineCommand({
     {
       name: "backup-to",
       value: "DIR|s3://BUCKET/PREFIX",
-      summary: "make a backup there each hour; all servers must share a directory (default: no backups)",
+      summary: "make continuous, encrypted backups there; all servers must share a directory (default: none)",
     },
+    {
+      name: "backup-key",
+      value: "FILE",
+      summary: "the key that encrypts the backups (default: a new backup.key)",
+    },
+    { name: "unencrypted", summary: "do not encrypt the backups" },
     { name: "rejoin", summary: "let the server repair a lost or corrupt data directory by itself" },
     {
       name: "cluster-key",
@@ -97,6 +105,9 @@ export const initCommand = defineCommand({
     "",
     "A server that other machines can reach is secure, and init writes its key too. Copy the same two files to each",
     "machine: each server finds its own entry by its host name, or by its address.",
+    "",
+    "All servers need the same backup key. So init makes one only if it writes a file, and either makes the cluster key or",
+    "has one server. Otherwise --backup-to needs --backup-key or --unencrypted. No key is ever replaced.",
   ].join("\n"),
   examples: ["kvraft init", "kvraft init --servers db1,db2,db3 --yes"],
   run: async (context, call): Promise<number> => {
@@ -129,6 +140,10 @@ export const initCommand = defineCommand({
         `kvraft: Wrote the new key ${answers.clusterKey}. Keep it secret: all servers need this same file.\n`,
       );
     }
+    if (answers.backupKey !== undefined && !call.flags.has("backup-key")) {
+      writeBackupKey(answers.backupKey, (await newKeyFile()).text);
+      stderr.write(`kvraft: Wrote the new key ${answers.backupKey}. ${keepAdvice}\n`);
+    }
     if (path !== "-") await writeNewFile(path, text, 0o666);
     if (call.settings.format === "json") context.stdout.write(jsonLine({ file: path, text }));
     else context.stdout.write(path === "-" ? text : nextSteps(path, answers));
@@ -142,6 +157,7 @@ async function answersOf(context: Context, call: InitCall, path: string): Promis
   const etcd = parsedFlag(call, "etcd", initCommand, "HOST:PORT", parseAddress);
   const backupTo = backupTargetOf(call);
   const givenKey = givenKeyOf(call);
+  const givenBackupKey = await givenBackupKeyOf(call);
   const servers = await answerTo(serversQuestion, context, call);
   const me =
     servers.length === 1 && !call.flags.has("me")
@@ -169,7 +185,17 @@ async function answersOf(context: Context, call: InitCall, path: string): Promis
         "one with --data-dir",
       initCommand,
     );
-  const clusterKey = givenKey ?? (secure || rejoin ? freshKeyPathOf(path) : undefined);
+  const clusterKey = givenKey ?? (secure || rejoin ? freshKeyPathOf(path, "cluster") : undefined);
+  const needsBackupKey =
+    backupTo !== undefined && givenBackupKey === undefined && !call.flags.has("unencrypted");
+  // If init may run once for each server, each would get a key of its own.
+  const isOnlyRun = servers.length === 1 || (clusterKey !== undefined && givenKey === undefined);
+  if (needsBackupKey && (path === "-" || !isOnlyRun))
+    throw usageError(
+      'all servers need the same key for their backups; make it once with "kvraft snapshot keygen backup.key", and ' +
+        "add --backup-key backup.key, or add --unencrypted",
+      initCommand,
+    );
   return {
     servers,
     me,
@@ -179,6 +205,7 @@ async function answersOf(context: Context, call: InitCall, path: string): Promis
     http,
     etcd,
     backupTo,
+    backupKey: needsBackupKey ? freshKeyPathOf(path, "backup") : givenBackupKey,
     rejoin,
     secure,
     clusterKey,
@@ -223,6 +250,17 @@ function givenKeyOf({ flags }: InitCall): string | undefined {
   );
 }
 
+async function givenBackupKeyOf({ flags }: InitCall): Promise<string | undefined> {
+  const [flag, other] = (["backup-key", "unencrypted"] as const).filter((name) => flags.has(name));
+  if (other !== undefined) throw usageError(`--${flag} contradicts --${other}; leave out one`, initCommand);
+  if (flag !== undefined && !flags.has("backup-to"))
+    throw usageError(`--${flag} needs --backup-to`, initCommand);
+  const given = flags.get("backup-key")?.toString();
+  if (given === undefined) return undefined;
+  await readKeyFile(given);
+  return resolve(given);
+}
+
 function hasFiles(directory: string): boolean {
   return (
     statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true &&
@@ -230,10 +268,10 @@ function hasFiles(directory: string): boolean {
   );
 }
 
-function freshKeyPathOf(path: string): string {
-  const fresh = resolve(dirname(path), "cluster.key");
+function freshKeyPathOf(path: string, kind: "cluster" | "backup"): string {
+  const fresh = resolve(dirname(path), `${kind}.key`);
   if (!existsSync(fresh)) return fresh;
-  throw usageError(`${fresh} exists; to use it, add --cluster-key ${shellWord(fresh)}`, initCommand);
+  throw usageError(`${fresh} exists; to use it, add --${kind}-key ${shellWord(fresh)}`, initCommand);
 }
 
 async function answerTo<Answer>(
@@ -279,6 +317,7 @@ function nextSteps(path: string, answers: Answers): string {
     ].join("\n");
   return [
     `Wrote ${path}. The cluster forms when all of its servers have started${rejoin ? ", and you have asked for it" : ""}.`,
+    ...(answers.backupKey === undefined ? [] : copySteps(answers)),
     `  Start this server:  kvraft server ${shellPath(path)}`,
     ...(rejoin ? [`  Form it, once:      kvraft form ${endpoints}`] : []),
     `  See the cluster:    kvraft status ${endpoints}`,
@@ -288,14 +327,20 @@ function nextSteps(path: string, answers: Answers): string {
   ].join("\n");
 }
 
-function secureSteps(path: string, { servers, me, rejoin, clusterKey }: Answers): string {
+function copySteps({ servers, me, clusterKey, backupKey }: Answers): string[] {
+  if (servers.length === 1) return [];
+  const paths = [clusterKey ?? [], backupKey ?? []].flat();
+  const keys = paths.length > 1 ? "the keys" : "the key";
+  const copies = me === byHostName ? `it and ${keys}` : keys;
+  return [`Copy ${copies} to the other machines, where ${keys} must be ${paths.join(" and ")} too.`];
+}
+
+function secureSteps(path: string, answers: Answers): string {
+  const { servers, rejoin } = answers;
   const file = usualPaths.some((usual) => resolve(usual) === resolve(path)) ? "" : ` -c ${shellPath(path)}`;
-  const copies = me === byHostName ? "it and the key" : "the key";
   return [
     `Wrote ${path}.${servers.length > 1 ? " The cluster forms when all of its servers have started." : ""}`,
-    ...(servers.length > 1
-      ? [`Copy ${copies} to the other machines, where the key must be ${clusterKey} too.`]
-      : []),
+    ...copySteps(answers),
     `  Start the server:      kvraft server ${shellPath(path)}`,
     ...(rejoin ? [`  Form it, once:         kvraft form${file}`] : []),
     `  See the cluster:       kvraft status${file}`,

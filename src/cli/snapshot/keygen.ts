@@ -9,7 +9,7 @@ import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
 
-const keepAdvice =
+export const keepAdvice =
   "Keep a copy of it away from the cluster's machines and from the backups, as in a password manager. Without it, no " +
   "encrypted backup can be restored.";
 
@@ -35,7 +35,7 @@ export const snapshotKeygenCommand: Command = {
     if (file === "" || file === "-" || hasScheme(file))
       throw usageError("snapshot keygen wanted the name of a new local file", snapshotKeygenCommand);
     const { text, publicKey } = await (await import("../../env/storage/backup-keys.ts")).newKeyFile();
-    writeKey(file, text);
+    writeBackupKey(file, text);
     context.stdout.write(
       call.settings.format === "json"
         ? jsonLine({ file, publicKey })
@@ -46,7 +46,7 @@ export const snapshotKeygenCommand: Command = {
   },
 };
 
-function writeKey(file: string, text: string): void {
+export function writeBackupKey(file: string, text: string): void {
   const action = `write the key "${file}"`;
   try {
     writeFileSync(file, text, { flag: "wx", mode: 0o600, flush: true });
