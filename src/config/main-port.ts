@@ -9,21 +9,20 @@ export type MainPortConfig = Pick<
   "secure" | "protocols" | "listen" | "servers" | "me" | SideProtocol
 >;
 
+/** For a client whose protocol the main port of an open server does not speak. */
+export const protocolsAdvice =
+  'on loopback, add "protocols: [native, http, etcd]" to the server\'s configuration, and otherwise use "secure: true"';
+
+/** Without the setting `protocols`, an open server offers only what its other ports offer to the same clients. */
 export function mainPortProtocolsOf(config: MainPortConfig): SideProtocol[] {
-  return possibleProtocolsOf(config).filter((name) => config.protocols?.includes(name) ?? true);
+  if (!maySpeakHttp(config)) return [];
+  const { protocols, secure, http, etcd } = config;
+  const listeners = { http: http ? [http.listen] : [], etcd: tcpUrlsOf(etcd?.listen) };
+  return (["http", "etcd"] as const).filter(
+    (name) => protocols?.includes(name) ?? (secure || listeners[name].some(isLoopbackAddress)),
+  );
 }
 
-/** Disregards the setting `protocols`. An open server offers only what its other ports offer to the same clients. */
-export function possibleProtocolsOf({
-  secure,
-  listen,
-  servers,
-  me,
-  http,
-  etcd,
-}: MainPortConfig): SideProtocol[] {
-  if (secure) return ["http", "etcd"];
-  if (etcd?.nativeClients || !isLoopbackAddress(listen ?? servers[me]!)) return [];
-  const listeners = { http: http ? [http.listen] : [], etcd: tcpUrlsOf(etcd?.listen) };
-  return (["http", "etcd"] as const).filter((name) => listeners[name].some(isLoopbackAddress));
+export function maySpeakHttp({ secure, listen, servers, me, etcd }: MainPortConfig): boolean {
+  return secure || (!etcd?.nativeClients && isLoopbackAddress(listen ?? servers[me]!));
 }

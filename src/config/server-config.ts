@@ -16,7 +16,7 @@ import {
 import { defaultHistory, defaultLimits, defaultTimings } from "./defaults.ts";
 import { refuseEmptySettings } from "./empty-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
-import { type MainPortConfig, mainPortProtocolsOf, possibleProtocolsOf } from "./main-port.ts";
+import { type MainPortConfig, mainPortProtocolsOf, maySpeakHttp } from "./main-port.ts";
 import { defaultLimitsFor } from "./memory-defaults.ts";
 import { byHostName, readOwnPlace } from "./own-place.ts";
 import { readPorts } from "./port-settings.ts";
@@ -62,7 +62,7 @@ export function parseServerConfig(
     servers?.[me ?? -1],
     areForPeers,
     "tls" in security || values.secure === true,
-    values.secure === true && values.protocols?.includes("etcd") !== false,
+    values.protocols?.includes("etcd") ?? values.secure === true,
   );
   checkSecure(file, values, areForPeers);
   const membership = readOptional(file, "membership");
@@ -135,11 +135,11 @@ function checkProtocols(file: Mapping, config: MainPortConfig): void {
   if (!protocols.includes("native"))
     file.refuse("protocols", "a list without native", "native in it, because members and commands use that");
   for (const name of protocols)
-    if (name !== "native" && !possibleProtocolsOf(config).includes(name))
+    if (name !== "native" && !maySpeakHttp(config))
       file.refuse(
         "protocols",
         name,
-        `it only with secure: true; an open server needs the setting ${name} for that`,
+        `it only with secure: true, or with a main port on loopback; otherwise use the setting ${name}`,
       );
 }
 

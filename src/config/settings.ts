@@ -285,9 +285,10 @@ export const serverSettings = {
     without: "this server's ip and peerPort",
     about: "The local address for members, or a list of them." },
   protocols: { is: list("a list of native, http and etcd", (text) => protocols.find((name) => name === text)),
-    since: "0.17.0", unset: "all three with secure: true", without: "that the main port speaks all protocols",
+    since: "0.17.0", unset: "all three with secure: true, else also those that have their own port on loopback",
+    without: "that the main port speaks all protocols",
     about: "What the main port speaks: native, and any of http and etcd. [native] keeps the other two off it. Without " +
-      "secure: true, it speaks another one only if it is on loopback, and that protocol has its own port there." },
+      "secure: true, the other two need a main port on loopback." },
   http: { keys: http, example: "8001",
     about: "The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form " +
       "http: 8001 listens on loopback, and http: HOST:PORT on that address." },

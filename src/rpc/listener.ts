@@ -2,6 +2,7 @@ import type { Clock, Timer } from "../env/clock.ts";
 import { beginsTls } from "../env/crypto/tls.ts";
 import type { Acceptor, Net, Socket, SocketHandler } from "../env/net/net.ts";
 import { Scope, Task } from "../env/tasks/scope.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
@@ -21,7 +22,7 @@ import {
 import { KeepAlive } from "./keep-alive.ts";
 import { Account, type Ledger } from "./memory/ledger.ts";
 import { PortGuard, type PortSecurity } from "./port-guard.ts";
-import { ProtocolSwitch } from "./protocol-switch.ts";
+import { beginsHttp1, ProtocolSwitch } from "./protocol-switch.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
 import { ReadBudget, type ReadBudgetOptions } from "./read-budget.ts";
 import {
@@ -87,6 +88,8 @@ export interface ListenerOptions {
   readonly otherRoleAddress?: string;
   /** The TLS and cluster key requirements of this port. Default: no TLS, and any process may connect as a peer. */
   readonly security?: PortSecurity;
+  /** The whole response to a request of HTTP/1, if the port does not speak HTTP. Default: the connection is dropped. */
+  readonly httpRefusal?: Bytes;
   readonly helloTimeoutMs?: number;
   /** Returns how many clients may be connected. This is a function because the number may change while the server runs. */
   readonly clientConnectionsMax?: () => number;
@@ -339,6 +342,8 @@ export class Listener<Context = unknown> {
           connection,
           refuse("credentials", "it began a TLS handshake, and this port does not use TLS"),
         );
+      else if (this.#options.httpRefusal !== undefined && beginsHttp1(bytes))
+        this.#refuseHttp(connection, this.#options.httpRefusal);
     },
     closed: (connection, closing) => {
       if (closing.cause === "protocol" || closing.cause === "full") this.#logClosed(connection, closing);
@@ -408,6 +413,16 @@ export class Listener<Context = unknown> {
     if (code === "busy" && connection.hello?.role === "client") this.#logLimit("clients", line);
     // The refusal "state" means that this server is not ready. That is normal while a cluster forms, so do not log it here.
     else if (code !== "state") this.#lines.tell(line, text);
+    connection.close(text, "refused");
+  }
+
+  #refuseHttp(connection: Connection<Context>, response: Bytes): void {
+    const text = "it speaks HTTP, and this port does not; see the setting protocols";
+    const output = connection.link.begin();
+    if (output === undefined) return;
+    output.raw(response);
+    connection.link.end(false);
+    this.#lines.tell(`Refused the connection from ${connection.remote}: ${text}`, text);
     connection.close(text, "refused");
   }
 

@@ -5,6 +5,12 @@ import { type Bytes, concatBytes, emptyBytes } from "../lib/bytes.ts";
 const httpStart = /^[A-Z]{3}[A-Z ]/;
 const incompleteHttpStart = /^[A-Z]{0,3}$/;
 
+/** Whether these first bytes are a request of HTTP/1. */
+export function beginsHttp1(bytes: Bytes): boolean {
+  const start = String.fromCharCode(...bytes.subarray(0, 4));
+  return httpStart.test(start) && start !== "PRI ";
+}
+
 /** Reads the first bytes of a connection, and then passes all its events to the handler that `choose` returns. */
 export class ProtocolSwitch implements SocketHandler {
   readonly #choose: (isHttp: boolean) => SocketHandler;

@@ -3,11 +3,12 @@ import { distinctUrlsOf, formatListenUrl, formatListenUrls, type ListenUrl } fro
 import { isPeerless } from "../address/member-url.ts";
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import { unlimitedConnections } from "../config/connections.ts";
-import { mainPortProtocolsOf } from "../config/main-port.ts";
+import { mainPortProtocolsOf, protocolsAdvice } from "../config/main-port.ts";
 import { allClientBytesFor } from "../config/memory-defaults.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { shareMs } from "../env/scheduler.ts";
+import { toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
@@ -33,6 +34,15 @@ import { sidePortsOf } from "./side-ports.ts";
 
 /** Without a setting, a port takes one connection for this many bytes of the memory that the process may use. */
 const connectionBytes = 64 * 1024;
+
+const noHttp = `${JSON.stringify({
+  error: { code: "NoPath", message: `This port does not speak HTTP; ${protocolsAdvice}`, outcome: "refused" },
+})}\n`;
+/** Tells Python, curl and `kvraft env` at once which setting an open server lacks. */
+const httpRefusal = toUtf8(
+  `HTTP/1.1 404 Not Found\r\nContent-Type: application/json\r\n` +
+    `Content-Length: ${noHttp.length}\r\nConnection: close\r\n\r\n${noHttp}`,
+);
 
 export interface ServerPortsOptions {
   readonly env: Env;
@@ -248,6 +258,7 @@ export class ServerPorts implements BudgetedPort {
     const options: ListenerOptions = {
       ...address,
       ...roles,
+      ...(!config.secure && roles.roles.includes("client") && { httpRefusal }),
       connectionsMax,
       accepted: this.#nativeShare.accepted,
       security: {

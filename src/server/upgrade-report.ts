@@ -1,6 +1,7 @@
 import type { MemberUpgradeStatus } from "../api/status.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
+import { mainPortProtocolsOf } from "../config/main-port.ts";
 import { fieldOfSetting, type SettingRows } from "../config/setting.ts";
 import { serverSettings } from "../config/settings.ts";
 import { compareVersions } from "../lib/version.ts";
@@ -25,7 +26,14 @@ export function upgradeReportOf({
     ...(finalizeAfterMs < Infinity && { finalizeAfterMs }),
     ...(config.levelMax !== undefined && { levelMax: config.levelMax }),
     ...(missingSettings.length > 0 && { missingSettings }),
-    newSettings: settingsAfter(oldestVersion, serverSettings, config),
+    newSettings: [
+      ...new Set([
+        ...settingsAfter(oldestVersion, serverSettings, config),
+        ...(compareVersions(oldestVersion, "0.18.0") < 0 && hasProtocolWithoutPort(config)
+          ? ["protocols"]
+          : []),
+      ]),
+    ],
   };
 }
 
@@ -36,6 +44,12 @@ function neededByPreviousRelease({ standby, etcd }: ServerConfig): string[] {
     ...(standby?.usesClusterKey ? ["standby.urlFile"] : []),
     ...(etcd?.listen.length === 0 ? ["etcd.listen"] : []),
   ];
+}
+
+/** 0.17.0 lets the main port of an open server speak only the protocols that have their own port on loopback. */
+function hasProtocolWithoutPort(config: ServerConfig): boolean {
+  const { protocols: _, ...unset } = config;
+  return mainPortProtocolsOf(config).some((name) => !mainPortProtocolsOf(unset).includes(name));
 }
 
 /** Returns the given settings that `version` does not know, and therefore refuses. */

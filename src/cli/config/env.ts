@@ -10,18 +10,30 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { formatAddress } from "../../address/address.ts";
+import { type Address, formatAddress } from "../../address/address.ts";
+import { protocolsAdvice } from "../../config/main-port.ts";
 import { pemBlocks } from "../../env/crypto/parsed-certificate.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { shellWord } from "../../lib/text.ts";
 import { defineCommand, usageError } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
+import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { keepOutputPrivate } from "../output/secret-output.ts";
 import { resolveTarget } from "../resolve-target.ts";
 
-/** Docker keeps quotes and backslashes, so a value must have no character that a shell or systemd would interpret. */
-const interpreted = /[^\p{L}\p{M}\p{N}_@%+=:,./[\]^-]/u;
+/**
+ * Docker keeps quotes and backslashes, so a value must have no character that a shell or systemd would interpret. zsh
+ * expands = at the start of a value and after a colon.
+ */
+const interpreted = /[^\p{L}\p{M}\p{N}_@%+=:,./[\]^-]|(^|:)=/u;
 const caBytesMax = 1024 * 1024;
+const probeMsMax = 2_000;
+
+interface VersionAnswer {
+  readonly etcdserver?: string;
+  readonly error?: { readonly code?: string };
+}
 
 export const envCommand = defineCommand({
   name: "env",
@@ -36,57 +48,93 @@ export const envCommand = defineCommand({
       value: "FILE",
       summary: "write the URL's CA to this file; needed if the URL has one",
     },
+    { name: "shell", summary: "print quoted export lines for eval, which suit any path and password" },
   ],
   details: [
-    "Prints ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_PASSWORD and ETCDCTL_CACERT, as far as the URL has them, and asks no",
-    "server. A shell, systemd's EnvironmentFile and docker run --env-file all read these lines. They have the password.",
+    "Prints ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_PASSWORD and ETCDCTL_CACERT, as far as the URL has them. Without",
+    "--shell, a shell, systemd's EnvironmentFile and docker run --env-file all read these lines. They have the password.",
     "",
-    "The URL must be that of a secure cluster, whose main port serves etcd's API. The same URL gives the same bytes.",
-    "An existing FILE is replaced only if it has nothing but the URL's CAs and those of other cluster keys.",
+    "The same URL gives the same bytes. An existing FILE is replaced only if it has nothing but the URL's CAs and those of",
+    "other cluster keys.",
+    "",
+    "For a kvrafts:// URL, env asks no server. For a kvraft:// URL, it writes no CA, and fails if a running server lacks",
+    "etcd in its setting protocols.",
   ].join("\n"),
-  examples: ["kvraft env --write-ca ca.crt > shop.env", "set -a; . ./shop.env; etcdctl get shop/tea"],
+  examples: ['eval "$(kvraft env --write-ca ca.crt --shell)"', "kvraft env --write-ca ca.crt > shop.env"],
   async run(context, { flags, settings }): Promise<number> {
     if ((settings.configPath ?? settings.user ?? settings.tls) !== undefined)
       throw usageError("env takes its login and its CA only from KVRAFT_URL", envCommand);
     if (context.environment["KVRAFT_URL"] === undefined)
       throw usageError('KVRAFT_URL is not set; "kvraft user add NAME --url" prints a URL', envCommand);
+    if (flags.has("shell") && settings.format === "json")
+      throw usageError("--shell and -o json are two formats; leave out one", envCommand);
     const { url, servers } = await resolveTarget(context, settings);
     const { login, tls } = url!;
-    if (tls === undefined)
-      throw usageError(
-        "the URL is that of an open cluster, which serves etcd's API only with the setting etcd.listen; " +
-          "put the addresses of that setting into ETCDCTL_ENDPOINTS yourself",
-        envCommand,
-      );
     const given = flags.get("write-ca")?.toString();
-    if (tls.ca !== undefined && given === undefined)
+    if (tls?.ca !== undefined && given === undefined)
       throw usageError(
         "the URL has a CA, which etcd's clients read from a file; add --write-ca FILE",
         envCommand,
       );
-    if (tls.ca === undefined && given !== undefined)
+    if (tls === undefined) await Promise.all(servers.map(checkEtcdApi));
+    else if (tls.ca === undefined && given !== undefined)
       throw usageError("the URL has no CA; leave out --write-ca", envCommand);
-    const caPath = given && resolve(given);
+    const caPath = tls && given && resolve(given);
     const variables = {
-      ETCDCTL_ENDPOINTS: servers.map((server) => `https://${formatAddress(server)}`).join(","),
+      ETCDCTL_ENDPOINTS: servers
+        .map((server) => `${tls ? "https" : "http"}://${formatAddress(server)}`)
+        .join(","),
       ...(login && { ETCDCTL_USER: login.user, ETCDCTL_PASSWORD: login.password }),
       ...(caPath && { ETCDCTL_CACERT: caPath }),
     };
     const text =
-      settings.format === "json" ? jsonLine(variables) : Object.entries(variables).map(lineOf).join("");
+      settings.format === "json"
+        ? jsonLine(variables)
+        : Object.entries(variables)
+            .map(flags.has("shell") ? exportLineOf : plainLineOf)
+            .join("");
     if (login !== undefined) keepOutputPrivate(context, "the login");
     if (caPath) writeCa(caPath, tls.ca!);
+    // One script then serves a laptop and production.
+    else if (given !== undefined)
+      stderrFor(settings.format, context.stderr).write("kvraft: The URL has no TLS, so no CA was written.\n");
     context.stdout.write(text);
     return exitStatus.done;
   },
 });
 
-function lineOf([name, value]: [string, string]): string {
+/** Throws if an open server runs without etcd's API on its main port, where etcd's clients would only time out. */
+async function checkEtcdApi(server: Address): Promise<void> {
+  const address = formatAddress(server);
+  const signal = AbortSignal.timeout(probeMsMax);
+  const response = await fetch(`http://${address}/version`, {
+    signal,
+    proxy: false,
+    redirect: "manual",
+  }).catch(() => undefined);
+  // A server that is down may start later.
+  if (response === undefined) return;
+  const answer = (await response.json().catch(() => undefined)) as VersionAnswer | undefined;
+  if (answer?.etcdserver !== undefined || response.status === 421) return;
+  const problem =
+    answer?.error?.code === "Tls"
+      ? "it uses TLS; begin the URL with kvrafts://"
+      : `its main port does not serve etcd's API; ${protocolsAdvice}`;
+  throw new KvraftError("CONFIG", `Cannot use ${address} for etcd's clients: ${problem}`);
+}
+
+function exportLineOf([name, value]: [string, string]): string {
+  if (!value.includes("\0")) return `export ${name}=${shellWord(value)}\n`;
+  throw new KvraftError("USAGE", `Cannot print ${name}: no variable can hold its zero byte; use -o json`);
+}
+
+function plainLineOf([name, value]: [string, string]): string {
   if (!interpreted.test(value)) return `${name}=${value}\n`;
+  const cause = name === "ETCDCTL_PASSWORD" ? "the password in KVRAFT_URL" : JSON.stringify(value);
   throw new KvraftError(
     "USAGE",
-    `Cannot print ${name}: it has a blank, a quote or another character that a shell, systemd and Docker read ` +
-      "differently; use -o json, or choose a value without such characters",
+    `Cannot print ${name}: ${cause} has a blank, a quote or another character that shells, systemd and Docker read ` +
+      `differently; use --shell for eval, or -o json${name === "ETCDCTL_CACERT" ? ", or give --write-ca another path" : ""}`,
   );
 }
 

@@ -139,13 +139,13 @@ export class DevCluster {
 /**
  * Returns the environment without the KVRAFT_* variables. They would override each server's configuration file, and could
  * give all servers the same `dataDir`, for example. KVRAFT_HTTP_HOSTS stays, for the name of a container.
- * The servers are open, also with --listen.
+ * The servers are open, also with --listen. `protocols` is a variable, so that 0.17.0 can still read their files.
  */
 function withoutSettings(environment: NodeJS.ProcessEnv): Record<string, string | undefined> {
   const kept = Object.entries(environment).filter(
     ([name]) => !name.startsWith("KVRAFT_") || name === "KVRAFT_HTTP_HOSTS",
   );
-  return { ...Object.fromEntries(kept), KVRAFT_SECURE: "false" };
+  return { ...Object.fromEntries(kept), KVRAFT_SECURE: "false", KVRAFT_PROTOCOLS: "native,http,etcd" };
 }
 
 /** Opens a server's log file for appending. Throws unless it is a regular file. */

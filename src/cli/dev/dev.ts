@@ -51,7 +51,7 @@ export const devCommand = defineCommand({
       summary: `the directory that keeps data and logs between runs (default: ${dataDirDefault})`,
     },
     keepGoingFlag,
-    { name: "etcd", summary: "also serve etcd's API, on the ports 2379, 22379 and 32379" },
+    { name: "etcd", summary: "also serve etcd's API on the ports 2379, 22379 and 32379" },
     {
       name: "port",
       value: "N",
@@ -63,12 +63,14 @@ export const devCommand = defineCommand({
       summary: "serve the console and etcd's API on this address, such as 0.0.0.0, without authentication",
     },
     { name: "detach", summary: "run in the background, and print the addresses when the cluster is healthy" },
+    { name: "url", summary: "with --detach, print a value for KVRAFT_URL instead of the addresses" },
     { name: "stop", summary: "stop the cluster of --data-dir; succeeds also if none runs" },
   ],
   details: [
     "Starts each server in a process of its own, on 127.0.0.1 from port 5001 upwards. A new cluster skips ports that are",
     "in use, unless --port is given. The servers stop when you leave the REPL. The data is kept, and the next kvraft dev",
-    "continues with it.",
+    "continues with it. The URL that it prints serves the commands, JavaScript, Python, and through kvraft env etcd's",
+    "clients.",
     "",
     "If stdin is a pipe or a file, kvraft runs its lines, as kvraft repl does, and then stops the servers.",
     "",
@@ -83,12 +85,15 @@ export const devCommand = defineCommand({
     "kvraft dev --nodes 5 --data-dir /tmp/five",
     "printf 'put a 1\\nget a\\n' | kvraft dev",
     "kvraft dev --etcd --listen 0.0.0.0",
+    "export KVRAFT_URL=$(kvraft dev --detach --url)",
     "kvraft dev --detach --port 6001 -o json",
     "kvraft dev --stop",
   ],
   run: async (context, call, groups): Promise<number> => {
     const dataDir = directoryOf(call);
     if (call.flags.has("stop")) return stop(context, call, dataDir);
+    if (call.flags.has("url") && !call.flags.has("detach"))
+      throw usageError("--url needs --detach; without both, dev shows the URL above its REPL", devCommand);
     if (call.flags.has("detach") && !isDetached()) return detach(context);
     ignoreUnusedSignals();
     const lock = lockDirectory(dataDir);
@@ -146,7 +151,8 @@ async function runCluster(
           groups,
           call.flags.has("keep-going"),
         );
-      context.stdout.write(call.settings.format === "json" ? jsonLine(addressesOf(plan)) : `${endpoints}\n`);
+      const line = call.flags.has("url") ? clusterUrlOf(plan) : endpoints;
+      context.stdout.write(call.settings.format === "json" ? jsonLine(addressesOf(plan)) : `${line}\n`);
     } finally {
       await client.close();
     }
@@ -162,7 +168,9 @@ async function runCluster(
 }
 
 async function stop(context: Context, call: DevCall, dataDir: string): Promise<number> {
-  const other = (["detach", "nodes", "port", "etcd", "listen"] as const).find((name) => call.flags.has(name));
+  const other = (["detach", "nodes", "port", "etcd", "listen", "url"] as const).find((name) =>
+    call.flags.has(name),
+  );
   if (other !== undefined)
     throw usageError(`--stop finds its cluster by --data-dir; leave out --${other}`, devCommand);
   const stopped = await stopCluster(dataDir);
@@ -176,11 +184,15 @@ function urlsOf({ listen }: DevPlan, ports: readonly number[]): string[] {
   return ports.map((port) => `http://${formatAddress({ host, port })}`);
 }
 
+function clusterUrlOf({ servers }: DevPlan): string {
+  return `kvraft://${servers.map(formatAddress).join(",")}`;
+}
+
 function addressesOf(plan: DevPlan): object {
   const { servers, httpPorts, etcdPorts = [], dataDir } = plan;
   const endpoints = servers.map(formatAddress);
   const [http, etcd] = [httpPorts, etcdPorts].map((ports) => urlsOf(plan, ports));
-  return { endpoints, url: `kvraft://${endpoints.join(",")}`, http, etcd, dataDir: resolve(dataDir) };
+  return { endpoints, url: clusterUrlOf(plan), http, etcd, dataDir: resolve(dataDir) };
 }
 
 function directoryOf(call: DevCall): string {
@@ -235,7 +247,7 @@ function announce(context: Context, plan: DevPlan): void {
       : [
           `There is no authentication: everybody who reaches these ports on ${host} may read and write all keys`,
         ]),
-    `From another shell: kvraft -e ${addresses.join(",")} status`,
+    `In another shell: export KVRAFT_URL=${clusterUrlOf(plan)}`,
   ];
   context.stderr.write(`${lines.join("\n")}\n`);
 }

@@ -59,7 +59,7 @@ export function ownServer(config: ServerConfig): OwnServer {
     urls.find((each) => !isLoopbackAddress(each)) ??
     urls[0];
   if (etcd === undefined || url === undefined) {
-    const ofMainPort = isOnMainPort ? `https://${formatAddress(server)}` : "";
+    const ofMainPort = isOnMainPort ? `${secure || tls ? "https" : "http"}://${formatAddress(server)}` : "";
     const etcdUrl = etcd?.advertise ?? (isServerUrl(ofMainPort) ? ofMainPort : undefined);
     return { ...server, ...(etcdUrl && { etcdUrl }) };
   }

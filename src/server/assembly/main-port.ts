@@ -1,4 +1,4 @@
-import type { ServerConfig } from "../../config/config.ts";
+import type { HttpSettings, ServerConfig } from "../../config/config.ts";
 import { mainPortProtocolsOf } from "../../config/main-port.ts";
 import type { EtcdPort } from "../../protocols/etcd/etcd-port.ts";
 import { versionFieldsOf } from "../../protocols/etcd/version.ts";
@@ -13,6 +13,24 @@ import { portHostOf } from "./port-host-of.ts";
 
 const etcdPaths = /^\/(v3(beta)?\/|health$)/;
 
+/** An open server without the setting `http` has the guards of an HTTP port on loopback. */
+function httpSettingsOf({
+  http,
+  secure,
+  listen,
+  servers,
+  me,
+  limits,
+}: ServerConfig): HttpSettings | undefined {
+  if (http !== undefined || secure) return http;
+  return { listen: listen ?? servers[me]!, hosts: [], allowWrites: false, connections: limits.connections };
+}
+
+function httpIsOff(): HttpError {
+  const text = "This port does not serve the HTTP API; add http to the server's setting protocols";
+  return new HttpError(404, "NoPath", text);
+}
+
 /** Lets the main port speak HTTP and etcd's API, as far as the configuration allows each. */
 export function extendMainPort(
   server: KVServer,
@@ -23,7 +41,7 @@ export function extendMainPort(
 ): void {
   const protocols = mainPortProtocolsOf(config);
   const etcd = protocols.includes("etcd") ? etcdPort : undefined;
-  const host = { ...portHostOf(server, config), settings: config.http, env, log };
+  const host = { ...portHostOf(server, config), settings: httpSettingsOf(config), env, log };
   const { services, monitor, limits, tls } = host;
   const build = { ...host.build, ...(etcd && versionFieldsOf(host.build)) };
   const turns = new IterationBudget(env.clock);
@@ -33,6 +51,7 @@ export function extendMainPort(
   const answer: HttpListenerOptions["answer"] = (head, exchange) => {
     if (http !== undefined && (etcd === undefined || !etcdPaths.test(head.path)))
       return http.answer(head, exchange);
+    if (head.path.startsWith("/v1/")) throw httpIsOff();
     // etcd's page of metrics needs no login.
     if (head.path === "/metrics")
       throw new HttpError(404, "NoPath", "This port has no metrics; use the setting metrics.listen");

@@ -39,9 +39,9 @@ test.each([
   "the sample in %s locks, writes and reads, also after the end of its token",
   async (language, file, install) => {
     const [, shown] = new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "s").exec(
-      readFileSync("docs/etcd-clients.md", "utf8"),
+      readFileSync(language === "go" ? "docs/go.md" : "docs/etcd-clients.md", "utf8"),
     );
-    expect(readFileSync(join(import.meta.dir, file), "utf8").replace("package main\n\n", "")).toBe(shown);
+    expect(readFileSync(join(import.meta.dir, file), "utf8")).toBe(shown);
     const child = track(Bun.spawn(await install(), { env, stdin: "pipe" }));
     const output = child.stdout.pipeThrough(new TextDecoderStream()).values();
     for (const line of ["first\n", "second\n", "third\n"]) {

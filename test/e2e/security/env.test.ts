@@ -1,7 +1,7 @@
 // Goal: what a deployment takes from a secure cluster (the URL, the CA and etcdctl's variables) is usable and repeatable.
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes, X509Certificate } from "node:crypto";
-import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { DerivedCa } from "../../../src/env/crypto/derived-ca.ts";
@@ -76,7 +76,10 @@ test("env writes through a link, follows a rotation of the key, and keeps the ce
 
 test.each([
   ["env --write-ca new.crt", undefined, "KVRAFT_URL is not set"],
-  ["env", "kvraft://shop:s3cret@db1", "only with the setting etcd.listen"],
+  ["env --write-ca new.crt --shell -o json", url, "two formats"],
+  ["env --write-ca new.crt", url.replace("s3cret", "%3Ds3cret"), "the password in KVRAFT_URL"],
+  ["env --write-ca new.crt", url.replace("s3cret", "s3cret%3A%3Da"), "use --shell"],
+  ["env --write-ca new$.crt", url, JSON.stringify(join(cwd, "new$.crt"))],
   ["env", url, "add --write-ca FILE"],
   ["env --write-ca new.crt", "kvrafts://shop:s3cret@db1", "the URL has no CA"],
   ["env --write-ca new.crt -c kvraft.yml", url, "only from KVRAFT_URL"],
@@ -94,6 +97,35 @@ test.each([
   expect([stdout, status > 0, await Bun.file(join(cwd, "new.crt")).exists()]).toEqual(["", true, false]);
 });
 
+test("env --shell gives a shell any path and any password", async () => {
+  const [password, path] = ["=a:= $b'\"\\`~\nc", join(cwd, "it's$x.crt")];
+  const KVRAFT_URL = url.replace("s3cret", encodeURIComponent(password).replace("'", "%27"));
+  const { stdout } = await kvraft(`env --shell --write-ca it's$x.crt`, { KVRAFT_URL });
+  const script = 'eval "$1"; printenv ETCDCTL_PASSWORD ETCDCTL_CACERT';
+  expect(Bun.spawnSync(["sh", "-c", script, "sh", stdout]).stdout.toString()).toBe(`${password}\n${path}\n`);
+});
+
+test.each([
+  ["", false],
+  ["protocols: [native, http]", false],
+  ["protocols: [native, http, etcd]", true],
+])("env asks an open server with %j for etcd's API", async (setting, hasEtcd) => {
+  const [port] = freePorts(1);
+  const variables = { KVRAFT_URL: `kvraft://127.0.0.1:${port}` };
+  writeFileSync(join(cwd, `${port}.yml`), `servers: [127.0.0.1:${port}]\ndataDir: d${port}\n${setting}`);
+  track(Bun.spawn([binary, "server", `${port}.yml`], { cwd, stderr: "ignore" }));
+  await kvraft("health --wait 60s", variables);
+  expect(await kvraft("env --write-ca none.crt", variables)).toMatchObject(
+    hasEtcd
+      ? { stdout: `ETCDCTL_ENDPOINTS=http://127.0.0.1:${port}\n`, status: 0 }
+      : { stdout: "", stderr: expect.stringContaining("protocols: [native, http, etcd]"), status: 2 },
+  );
+  const put = await fetch(`http://127.0.0.1:${port}/v1/kv/a`, { method: "PUT" });
+  expect([put.status, (await put.text()).includes("protocols")]).toEqual(
+    setting ? [201, false] : [404, true],
+  );
+});
+
 test("a URL names a load balancer only if the servers' certificates do", async () => {
   track(Bun.spawn([binary, "server", "kvraft.yml"], { cwd, stderr: "ignore" }));
   const refused = await kvraft("user add shop --url --load-balancer other.example --timeout 60s");
@@ -108,9 +140,9 @@ test("a URL names a load balancer only if the servers' certificates do", async (
 
 test("init writes where the backups go", async () => {
   const backupOf = async (to: string) =>
-    Bun.YAML.parse((await kvraft(`init - --backup-to ${to}`)).stdout).backup;
-  expect(await backupOf("s3://bucket/kvraft")).toEqual({ to: "s3://bucket/kvraft" });
-  expect(await backupOf("backups")).toEqual({ to: join(cwd, "backups") });
+    Bun.YAML.parse((await kvraft(`init - --unencrypted --backup-to ${to}`)).stdout).backup;
+  expect(await backupOf("s3://bucket/kvraft")).toEqual({ to: "s3://bucket/kvraft", continuous: "5s" });
+  expect(await backupOf("backups")).toEqual({ to: join(cwd, "backups"), continuous: "5s" });
   const { status, stderr } = await kvraft("init - --backup-to s3://key:s3cret@bucket");
   expect([status, stderr.includes("--backup-to is an address"), stderr.includes("s3cret")]).toEqual([
     2,
@@ -119,9 +151,35 @@ test("init writes where the backups go", async () => {
   ]);
 });
 
+test("init encrypts the backups, and makes their key only where all servers get the same one", async () => {
+  const directory = temporaryDirectory();
+  const [key, servers] = [join(directory, "backup.key"), "--servers 192.0.2.1,192.0.2.2,192.0.2.3"];
+  const init = (file: string, flags: string) =>
+    kvraft(
+      `init ${file === "-" ? file : join(directory, file)} --backup-to s3://bucket/a --data-dir new ${flags}`.trim(),
+    );
+  for (const [file, flags] of [
+    ["-", ""],
+    ["a.yml", `${servers} --insecure`],
+    ["a.yml", `${servers} --cluster-key cluster.key`],
+  ])
+    expect((await init(file, flags)).stderr).toContain("--backup-key backup.key, or add --unencrypted");
+  expect((await init("a.yml", "--backup-key cluster.key")).stderr).toContain("no secret key of age");
+  expect(readdirSync(directory)).toEqual([]);
+  const { stdout, stderr } = await init("a.yml", servers);
+  expect(stderr).toContain("Keep a copy of it away");
+  expect(stdout).toContain(`must be ${join(directory, "cluster.key")} and ${key} too`);
+  const backup = { to: "s3://bucket/a", continuous: "5s", keyFile: key };
+  expect(Bun.YAML.parse(readFileSync(join(directory, "a.yml"), "utf8")).backup).toEqual(backup);
+  const secret = readFileSync(key, "utf8");
+  expect((await init("b.yml", "")).stderr).toContain(`add --backup-key ${key}`);
+  expect(Bun.YAML.parse((await init("-", `--backup-key ${key}`)).stdout).backup).toEqual(backup);
+  expect([readFileSync(key, "utf8"), statSync(key).mode & 0o777]).toEqual([secret, 0o600]);
+});
+
 test("init says that several machines must share the directory of their backups", async () => {
   const noteOf = async (servers: string, to: string) =>
-    (await kvraft(`init - --insecure --servers ${servers} --backup-to ${to}`)).stderr;
+    (await kvraft(`init - --insecure --unencrypted --servers ${servers} --backup-to ${to}`)).stderr;
   expect(await noteOf("192.0.2.1,192.0.2.2,192.0.2.3", "backups")).toContain(
     `one shared file system at ${join(cwd, "backups")}`,
   );

@@ -80,6 +80,8 @@ test.each([
   ["servers: [db.localhost]\nsecure: false\nhttp: 8001", []],
   ["servers: [localhost]\nlisten: 0.0.0.0:5001\nsecure: false\nhttp: 8001\netcd: 2379", []],
   ["servers: [localhost]\nsecure: false\nhttp: db1:8001\netcd: db1:2379", []],
+  ["servers: [localhost]\nprotocols: [native, http, etcd]", ["http", "etcd"]],
+  ["servers: [localhost]\nprotocols: [native, etcd]\nhttp: 8001\netcd: {tokenTtl: 5m}", ["etcd"]],
 ])("the main port of %j also speaks %j", (text, protocols) =>
   expect(mainPortProtocolsOf(configOf(text))).toEqual(protocols),
 );
