@@ -33,8 +33,8 @@ servers: ["127.0.0.1:5001"]
 # peerListen: null
 
 ## What the main port speaks: native, and any of http and etcd. [native] keeps the other two off it. Without secure:
-## true, it speaks another one only if it is on loopback, and that protocol has its own port there. Default: all three
-## with secure: true. Since 0.17.0.
+## true, the other two need a main port on loopback. Default: all three with secure: true, else also those that have
+## their own port on loopback. Since 0.17.0.
 # protocols: null
 
 ## The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form http: 8001 listens

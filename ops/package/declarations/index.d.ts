@@ -335,6 +335,22 @@ declare const configurationFields: {
 /** What a member's configuration said when it was last read. */
 interface ConfigurationStatus extends Shape<typeof configurationFields> {
 }
+declare const historyFields: {
+    /** The oldest revision that can be read. `undo` can take back the later ones. */
+    oldestRevision: Present<number>;
+    /** About when the oldest kept write was made, in ms since 1970. Absent if none is kept, or if that is unknown. */
+    sinceMs: Optional<number>;
+    /**
+     * The setting of `history` that is most used up, and so ends the history. Absent if only clients compact, and on a
+     * standby.
+     */
+    limit: Optional<"age" | "bytes" | "revisions">;
+    /** The value of that setting, in revisions, ms or bytes. */
+    limitValue: Optional<number>;
+};
+/** How far back a cluster's history reaches. */
+interface HistoryStatus extends Shape<typeof historyFields> {
+}
 declare const conditionFields: {
     /** A stable name in PascalCase, such as `NoQuorum`. Later versions add codes. */
     code: Present<string>;
@@ -375,6 +391,8 @@ declare const statusFields: {
     firstIndex: Optional<number>;
     lastIndex: Optional<number>;
     revision: Optional<number>;
+    /** Only a leader reports it. */
+    history: Optional<HistoryStatus>;
     /** Present while the node's data directory is over its quota, or a full disk makes the cluster refuse new data. */
     isOverQuota: Optional<true>;
     /**
