@@ -49,7 +49,7 @@ const directoryFlags: readonly FlagName[] = [
 export const importCommand = defineCommand({
   name: "import",
   foreignNames: ["load", "ingest", "bulk"],
-  summary: "Store the keys of an export, or of a JSON, YAML, CSV or .env file",
+  summary: "Store the keys of an export, or of JSON, YAML, CSV or .env",
   usage: "<file> | <directory> | -",
   argumentsMin: 1,
   argumentsMax: 1,

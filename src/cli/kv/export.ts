@@ -30,7 +30,7 @@ import { staleDetails, staleFlag, withRange } from "./stale-flag.ts";
 export const exportCommand = defineCommand({
   name: "export",
   foreignNames: ["dump", "unload", "extract"],
-  summary: "Write keys and values as lines of JSON, or as a .env, JSON or YAML file",
+  summary: "Write keys as lines of JSON, or as a .env, JSON or YAML file",
   usage: "[file]",
   argumentsMin: 0,
   argumentsMax: 1,

@@ -81,7 +81,11 @@ test("every link between the pages leads to a file", () => {
   const all = places.flatMap((place) => [...new Glob(place).scanSync(root)]);
   expect(all.length).toBeGreaterThan(20);
   const broken = all.flatMap((page) =>
-    [...readFileSync(join(root, page), "utf8").matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
+    [
+      ...textOf(page)
+        .replaceAll(/```go\n.*?```/gs, "")
+        .matchAll(/\]\(([^)#\s]+)[^)]*\)/g),
+    ]
       .map(([, target]) => target!)
       .filter((target) => !target.includes(":") && !existsSync(join(root, dirname(page), target)))
       .map((target) => `${page}: ${target}`),
