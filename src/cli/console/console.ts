@@ -2,7 +2,7 @@ import { defineCommand, parsedFlag } from "../args.ts";
 
 export const consoleCommand = defineCommand({
   name: "console",
-  summary: "Open the web console in a browser, with the login of this command",
+  summary: "Open the web console, with the login of this command",
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
