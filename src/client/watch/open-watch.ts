@@ -90,6 +90,11 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     return this.#end !== undefined;
   }
 
+  /** Whether `next` has an update that needs no waiting. */
+  get hasUpdate(): boolean {
+    return this.#at < this.#updates.length;
+  }
+
   requestProgress(): void {
     if (!this.#isProgressAsked && this.#state !== "unopened" && !this.isEnded)
       this.#owner.order({ type: "progress", id: this.id });

@@ -81,14 +81,12 @@ export function versionJson(key: Bytes, version: KeyVersion, encoding?: Encoding
 
 export function eventJson(event: WatchEvent, encoding?: Encoding): object {
   const { type, revision, key, record, previous } = event;
-  const fields = record === undefined ? jsonField("key", key, encoding) : recordJson(key, record, encoding);
-  return {
-    ...fields,
-    type,
-    revision,
-    previous: previous && recordJson(key, previous, encoding),
-    ...originJson(event),
-  };
+  const json: Record<string, unknown> =
+    record === undefined ? jsonField("key", key, encoding) : recordJson(key, record, encoding);
+  json["type"] = type;
+  json["revision"] = revision;
+  if (previous !== undefined) json["previous"] = recordJson(key, previous, encoding);
+  return Object.assign(json, originJson(event));
 }
 
 export function permissionJson({ access, ...keys }: RolePermission, encoding?: Encoding): object {

@@ -8,16 +8,16 @@
  * id is valid on each of them.
  */
 
-import type { Watch, WatchUpdate } from "../../../client/kv-client.ts";
+import type { WatchUpdate } from "../../../client/kv-client.ts";
+import type { OpenWatch } from "../../../client/watch/open-watch.ts";
 import type { Timer } from "../../../env/clock.ts";
 import { Scope } from "../../../env/tasks/scope.ts";
 import { type Bytes, toUtf8 } from "../../../lib/bytes.ts";
 import { badRequest, HttpError, quoted } from "../../http1/http-error.ts";
-import type { BodyStream, HttpResponse } from "../../http1/response.ts";
-import { eventJson } from "../../json/records.ts";
+import type { HttpResponse } from "../../http1/response.ts";
 import { httpErrorOf } from "../api-errors.ts";
 import { callMsMax, streamKeepAliveMs } from "../api-limits.ts";
-import { asOneLine, isOnePiece, jsonLineStream } from "./large-json.ts";
+import { EventBatch } from "./event-batch.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const watchRoute: Route = {
@@ -32,12 +32,6 @@ export const watchRoute: Route = {
   answer: (call) => new EventStream(call).start(),
 };
 
-/**
- * Caches the encoded bytes of each watch update that has exactly one event. All streams that send the same update then share
- * these bytes.
- */
-const encoded = new WeakMap<WatchUpdate, Bytes>();
-
 const watchParameters = ["key", "prefix", "start", "end", "from", "previous", "authors"] as const;
 
 /** Leaves out the parameters that are no options of a watch, such as `encoding` and those that every route takes. */
@@ -49,7 +43,7 @@ function watchOptionsOf(given: ApiCall["given"]): Pick<ApiCall["given"], (typeof
 
 class EventStream {
   readonly #call: ApiCall;
-  readonly #watch: Watch;
+  readonly #watch: OpenWatch;
   /**
    * How many events of the first revision in this stream the client already has. It is above 0 if the client has reconnected
    * after it received some events of that revision.
@@ -67,7 +61,8 @@ class EventStream {
     this.#received = received;
     try {
       const onDelay = (reason: string | undefined) => this.#delayed(reason);
-      this.#watch = client.watch({ ...watchOptionsOf(given), ...position, signal: exchange.signal, onDelay });
+      const options = { ...watchOptionsOf(given), ...position, signal: exchange.signal, onDelay };
+      this.#watch = client.watch(options) as OpenWatch;
     } catch (error) {
       throw error instanceof TypeError ? new HttpError(400, "BadRequest", error.message) : error;
     }
@@ -112,23 +107,27 @@ class EventStream {
     // Formats a progress event. After a reconnect, a client resumes from the last event id that it received. So the id must
     // never be before the start of this stream (`firstId`), or the client would get events twice. The id is `revision` if
     // that is after the start, and `firstId` otherwise (for example, if the server lags).
-    const progress = (revision: number) =>
-      toUtf8(
-        `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,
-      );
+    const progress = (revision: number): string =>
+      `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`;
+    const { turns, exchange, host, metered } = this.#call;
+    const batch = new EventBatch(this.#call, write);
     try {
-      await write(progress(before));
+      await write(toUtf8(progress(before)));
       for await (const update of this.#watch) {
         const { revision, events } = update;
-        if (events.length === 0) await write(progress(Math.max(before, revision)));
-        this.#call.host.server?.services.counter?.sentEvents(this.#call.metered, events);
+        if (events.length === 0) batch.addText(progress(Math.max(before, revision)));
+        host.server?.services.counter?.sentEvents(metered, events);
         const bytes = sizeOf(update);
         for (let at = revision === before + 1 ? this.#received : 0; at < events.length; at++) {
-          this.#call.exchange.hold(bytes);
-          const event = await this.#call.turns.run(() => encode(this.#call, update, at));
-          await (typeof event === "function" ? event(write) : write(event));
+          exchange.hold(bytes);
+          const isLast = !this.#watch.hasUpdate;
+          const writing = turns.mayRun()
+            ? batch.add(update, at, isLast)
+            : turns.run(() => batch.add(update, at, isLast));
+          if (writing !== undefined) await writing;
         }
-        this.#call.exchange.hold(0);
+        if (!this.#watch.hasUpdate) await batch.flush();
+        exchange.hold(0);
       }
     } catch (error) {
       this.#failure = httpErrorOf(error);
@@ -166,22 +165,5 @@ function sizeOf({ events }: WatchUpdate): number {
   let bytes = 0;
   for (const { key, record, previous } of events)
     bytes += key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
-  return bytes;
-}
-
-function encode(call: ApiCall, update: WatchUpdate, at: number): Bytes | BodyStream {
-  const { revision, events } = update;
-  const known = encoded.get(update);
-  if (known !== undefined) return known;
-  const start = `id: ${at === events.length - 1 ? revision : `${revision}.${at + 1}`}\ndata: `;
-  const json = eventJson(events[at]!);
-  if (!isOnePiece(json))
-    return async (write) => {
-      await write(toUtf8(start));
-      await jsonLineStream(call, json)(write);
-      await write(toUtf8("\n"));
-    };
-  const bytes = toUtf8(`${start}${asOneLine(JSON.stringify(json))}\n\n`);
-  if (events.length === 1) encoded.set(update, bytes);
   return bytes;
 }
