@@ -59,10 +59,10 @@ unit searches e2e test-landing test-rest test-outside:
 	@$(RUN) $(@:test-%=%)
 PYTHON_TOOLS := $(CURDIR)/node_modules/.python/bin
 test-python: dist/kvraft python-package ## The Python client: lint, format, types, its derived form, and its tests against the binary (needs Python)
-	cd python && $(PYTHON_TOOLS)/ruff check . && $(PYTHON_TOOLS)/ruff format --check . && $(PYTHON_TOOLS)/mypy
-	cd python && $(PYTHON_TOOLS)/python derive.py --check && $(PYTHON_TOOLS)/pytest --quiet
-python-format: $(PYTHON_TOOLS)/.installed ## Format the Python client, and derive its synchronous form (needs Python)
-	cd python && $(PYTHON_TOOLS)/ruff format . && $(PYTHON_TOOLS)/python derive.py
+	cd python && $(PYTHON_TOOLS)/ruff check . ../docs/recipes && $(PYTHON_TOOLS)/ruff format --check . ../docs/recipes && $(PYTHON_TOOLS)/mypy
+	cd python && $(PYTHON_TOOLS)/python derive.py --check && $(PYTHON_TOOLS)/python reference.py --check && $(PYTHON_TOOLS)/pytest --quiet
+python-format: $(PYTHON_TOOLS)/.installed ## Format the Python client, and derive its synchronous form and its reference (needs Python)
+	cd python && $(PYTHON_TOOLS)/ruff format . ../docs/recipes && $(PYTHON_TOOLS)/python derive.py && $(PYTHON_TOOLS)/python reference.py
 test-all: test ## test, then test-rest
 	@$(MAKE) $(AGAIN) test-rest
 MACHINE_PROGRAMS := dist/kvraft dist/program/main.js dist/targets/linux-arm64/kvraft

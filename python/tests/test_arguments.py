@@ -30,6 +30,10 @@ def parts_of(vector):
 def test_a_tuple_gives_the_bytes_of_an_array_key():
     for vector in KEYS["keys"]:
         assert kvraft.encode_key(parts_of(vector["parts"])) == vector["key"].encode()
+        assert kvraft.decode_key(vector["key"].encode()) == parts_of(vector["parts"])
+    for key in [*KEYS["invalidKeys"], b"\xff"]:
+        with pytest.raises(ValueError, match=r"Cannot decode|surrogate"):
+            kvraft.decode_key(key)
     for vector in KEYS["invalidArrays"]:
         with pytest.raises((TypeError, ValueError)):
             kvraft.encode_key(parts_of(vector))
@@ -81,6 +85,20 @@ def test_an_invalid_url_is_refused_without_its_password(vector):
         lambda db: db.watch(),
         lambda db: next(db.watch("a")),
         lambda db: db.lock(""),
+        lambda db: db.elect("a", ""),
+        lambda db: db.elect("a", b"1"),
+        lambda db: db.observe(""),
+        lambda db: next(db.observe("a")),
+        lambda db: db.get("a", stale="no"),
+        lambda db: db.get_many("ab"),
+        lambda db: db.get_many(("a", 1)),
+        lambda db: db.scan().revision,
+        lambda db: db.expire("a", "keep"),
+        lambda db: db.increment("a", ttl="keep"),
+        lambda db: db.cache(decode="json"),
+        lambda db: db.cache().get("a"),
+        lambda db: db.watch("a").next_change(-1),
+        lambda db: db.register("a", "1").update("2"),
     ],
 )
 def test_bad_input_is_refused(connect, call):
@@ -90,7 +108,18 @@ def test_bad_input_is_refused(connect, call):
 
 
 @pytest.mark.parametrize("form", [kvraft, kvraft.aio])
-@pytest.mark.parametrize("call", [["register", "a", "1"], ["lock", "a"], ["lease"], ["watch", "a"]])
+@pytest.mark.parametrize(
+    "call",
+    [
+        ["register", "a", "1"],
+        ["lock", "a"],
+        ["lease"],
+        ["watch", "a"],
+        ["cache"],
+        ["elect", "a", "1"],
+        ["observe", "a"],
+    ],
+)
 def test_a_call_that_needs_a_with_statement_warns_without_one(form, call):
     with pytest.warns(RuntimeWarning, match=rf"{call[0]}\(\) does nothing without a with statement"):
         getattr(form.connect("kvraft://127.0.0.1:1"), call[0])(*call[1:])

@@ -244,3 +244,81 @@ def test_a_value_that_is_too_large_is_refused_at_once(db):
     with pytest.raises(kvraft.Error) as raised:
         db.put("shop/a", bytes(20_000_000))
     assert (raised.value.code, raised.value.outcome) == ("ErrTooLarge", "refused")
+
+
+def test_several_keys_are_read_at_once_counted_and_listed(db):
+    large = {f"shop/{at}": bytes([at]) * 500_000 for at in range(3)}
+    revision = db.put_many(large)
+    records = db.get_many([*large, "shop/none", "shop/0"])
+    assert [record and record.value for record in records] == [*large.values(), None, large["shop/0"]]
+    assert db.get_many([]) == []
+    assert [db.count(prefix="shop/"), db.count(prefix="shop/", start="shop/1", stale=True)] == [3, 2]
+    keys = db.scan(prefix="shop/", keys_only=True, stale=True)
+    assert (list(keys), keys.revision) == ([kvraft.ListedKey(key.encode()) for key in large], revision)
+    for empty in (db.scan(prefix="shop/none/"), db.scan(prefix="shop/", limit=0)):
+        assert (list(empty), empty.revision) == ([], revision)
+    with pytest.raises(AttributeError):
+        records[0].value = b""
+
+
+def test_a_lifetime_is_changed_or_kept(db):
+    assert [db.expire("shop/a", 60), db.persist("shop/a"), db.get("shop/a")] == [False, False, None]
+    with db.lease() as lease, db.lock("shop/lock") as lock:
+        db.put("shop/a", "1", lease=lease)
+        assert db.expire("shop/a", 600, while_held=lock)
+        first = db.get_record("shop/a")
+        assert (first.value, first.lease, first.expires is None) == (b"1", lease.id, False)
+        db.put("shop/a", "2", if_revision=first.modified, ttl="keep", lease="keep")
+        db.put_many({"shop/a": "3"}, ttl="keep", lease="keep")
+        kept = db.get_record("shop/a")
+        assert (kept.value, kept.lease, kept.expires is None) == (b"3", lease.id, False)
+        assert db.persist("shop/a")
+        last = db.get_record("shop/a")
+        assert (last.value, last.lease, last.expires) == (b"3", lease.id, None)
+
+
+def test_a_watch_continues_a_scan_with_whole_revisions(db):
+    records = db.scan(prefix="shop/")
+    assert list(records) == []
+    large = db.put_many({f"shop/{at:04}": "x" * 300 for at in range(3000)})
+    small = db.put_many({"shop/a": "1", "shop/b": "2"})
+    with db.watch(prefix="shop/", after=records.revision) as events:
+        # A reader that never waits gets the large revision in many pieces.
+        first = until(lambda: events.next_change(timeout=0))
+        assert (first.revision, len(first.events)) == (large, 3000)
+        assert next(events).key == b"shop/a"
+        rest = events.next_change()
+        assert (rest.revision, [event.key for event in rest.events]) == (small, [b"shop/b"])
+        assert events.next_change(timeout=0.05) is None
+    with pytest.raises(kvraft.Error, match="closed"):
+        events.next_change()
+
+
+def test_an_observer_sees_only_the_leaders_of_its_election(db):
+    db.put_many({"shop/leader/1": "data", "shop/leader/00000000000000aa": "a key without a lease"})
+    with db.elect("shop/leader/nested", "other"), db.observe("shop/leader") as leaders:
+        assert next(leaders) is None
+        with db.elect("shop/leader", "a b&\u00fc") as leadership:
+            with pytest.raises(kvraft.LockTimeout), db.elect("shop/leader", "late", wait=0):
+                pass
+            leadership.proclaim("second")
+        assert [next(leaders) for _ in range(3)] == ["a b&\u00fc".encode(), b"second", None]
+        with pytest.raises(kvraft.LockLost):
+            leadership.proclaim("third")
+    assert list(leaders) == []
+
+
+def test_an_update_of_a_registration_outlasts_its_lease_and_a_refused_one_is_forgotten(db, server):
+    def revoke():
+        server.administer("lease", "revoke", db.get_record("shop/me").lease)
+
+    with db.register("shop/me", "up", ttl=3) as me:
+        revoke()
+        me.update("busy")
+        assert db.get("shop/me") == b"busy"
+        with pytest.raises(kvraft.Error) as raised:
+            me.update(bytes(9_000_000))
+        assert raised.value.outcome == "refused"
+        revoke()
+        assert until(lambda: db.get("shop/me")) == b"busy"
+    assert db.get("shop/me") is None

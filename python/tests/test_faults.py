@@ -1,6 +1,8 @@
 import asyncio
 import base64
 import contextlib
+import json
+import logging
 import re
 import socket
 import ssl
@@ -9,7 +11,7 @@ import threading
 import time
 
 import pytest
-from conftest import PATIENCE, Servers, free_port
+from conftest import PATIENCE, Servers, free_port, until
 
 import kvraft
 import kvraft.aio
@@ -29,6 +31,12 @@ def test_a_client_never_moves_to_another_cluster(connect, tmp_path):
         assert connect(f"http://127.0.0.1:{port}").get("a") is None
 
 
+def refusal_of(status, code, outcome):
+    body = json.dumps({"error": {"code": code, "message": "No; nothing was changed", "outcome": outcome}})
+    fields = f"Kvraft-Cluster: 0\r\nKvraft-Time: 0\r\nContent-Length: {len(body)}"
+    return f"HTTP/1.1 {status} No\r\n{fields}\r\n\r\n{body}".encode()
+
+
 class LossyProxy:
     """Passes each request on, and closes the connection in place of the next `losses` answers to writes."""
 
@@ -36,6 +44,8 @@ class LossyProxy:
         self.port, self.losses = port, 0
         self.delays = []
         """How long the next answers to writes are held back."""
+        self.refusal = None
+        """After the losses, each request gets this status, code and outcome in place of the server's answer."""
         self.listener = socket.create_server(("127.0.0.1", 0))
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -56,7 +66,11 @@ class LossyProxy:
         ):
             while head := b"".join(iter(lambda: requests.readline().rstrip(b"\r\n") + b"\r\n", b"\r\n")):
                 length = re.search(rb"Content-Length: (\d+)", head)
-                server.sendall(head + b"\r\n" + requests.read(int(length[1]) if length else 0))
+                body = requests.read(int(length[1]) if length else 0)
+                if self.refusal and self.losses == 0 and b"/v1/auth" not in head:
+                    client.sendall(refusal_of(*self.refusal))
+                    continue
+                server.sendall(head + b"\r\n" + body)
                 answer = server.recv(65536)
                 if b"Kvraft-Session" in head and self.losses > 0:
                     self.losses -= 1
@@ -140,6 +154,70 @@ def relay(http_port):
     relay = Relay(http_port)
     with relay.listener:
         yield relay
+
+
+@pytest.mark.parametrize(
+    "refusal",
+    [
+        (403, "ErrPermission", "refused"),
+        (409, "ErrSessionEnded", "not-done"),
+        (421, "WrongCluster", "refused"),
+        (503, "ErrBusy", "not-done"),
+    ],
+    ids=lambda refusal: refusal[1],
+)
+def test_after_a_lost_answer_no_refusal_says_that_nothing_has_changed(connect, http_port, refusal):
+    proxy = LossyProxy(http_port)
+    with proxy.listener:
+        db = connect(f"http://127.0.0.1:{proxy.listener.getsockname()[1]}")
+        db.put("n", "0")
+        proxy.losses, proxy.refusal, db._cluster.timeout = 1, refusal, 1
+        with pytest.raises(kvraft.Error, match="The outcome of the write is unknown") as raised:
+            db.increment("n")
+        assert raised.value.outcome == "unknown"
+        assert "nothing" not in str(raised.value)
+        assert until(lambda: connect(f"http://127.0.0.1:{http_port}").get("n") == b"1")
+
+
+def test_a_deletion_that_fails_after_its_first_slice_is_unknown(connect, http_port, monkeypatch):
+    direct, proxy = connect(f"http://127.0.0.1:{http_port}"), LossyProxy(http_port)
+    for part in range(3):
+        direct.put_many({f"many/{part}/{at}": "" for at in range(4000)})
+    monkeypatch.setattr("kvraft._sync.client._DELETED_KEYS_MAX", 10)
+    monkeypatch.setattr("kvraft._async.client._DELETED_KEYS_MAX", 10)
+
+    def refuse_soon():
+        until(lambda: direct.get("many/0/1") is None and direct.count(prefix="many/") < 11_990)
+        proxy.refusal = (403, "ErrPermission", "refused")
+
+    with proxy.listener:
+        threading.Thread(target=refuse_soon).start()
+        with pytest.raises(kvraft.Error, match="repeat it for the rest") as raised:
+            connect(f"http://127.0.0.1:{proxy.listener.getsockname()[1]}").delete_prefix("many/")
+        assert raised.value.outcome == "unknown"
+
+
+def test_a_wait_for_a_change_keeps_its_timeout_in_an_outage_and_the_watch_resumes(connect, relay):
+    direct = connect(f"http://127.0.0.1:{relay.port}")
+    with connect(f"http://{relay.address}").watch("polled") as events:
+        relay.is_frozen = True
+        events._connection.interrupt()
+        revision, connections = direct.put("polled", "1"), relay.connections
+        until(lambda: events.next_change(timeout=0) is None and relay.connections > connections)
+        assert events.next_change(timeout=0.1) is None
+        relay.is_frozen = False
+        assert until(lambda: events.next_change(timeout=0)).revision == revision
+
+
+def test_the_death_of_a_member_is_logged_without_a_secret_or_a_value(connect, cluster, caplog):
+    caplog.set_level(logging.DEBUG, "kvraft")
+    db = connect(cluster.url)
+    db.put("shop/a", "SECRET")
+    cluster.kill(dead := cluster.index_of(db))
+    db.put("shop/a", "SECRET")
+    assert f"moved from {cluster.addresses[dead]}" in caplog.text
+    for secret in ("SECRET", db._cluster._url.login[1], db._cluster._token):
+        assert secret not in caplog.text
 
 
 def test_an_upload_is_not_cut_while_its_bytes_flow(connect, relay):

@@ -12,7 +12,7 @@ from conftest import BINARY, ROOT
 import kvraft
 
 VERSION = json.loads((ROOT / "package.json").read_text())["version"]
-KEYS, WORKER, APPLICATION, FIXTURE = re.findall(
+KEYS, WATCHES, LOCKS, APPLICATION, FIXTURE = re.findall(
     r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.S
 )
 (README,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.S)
@@ -57,18 +57,31 @@ def printed_by(program):
     return "".join(re.findall(r"print\(.*  # (.*\n)", program))
 
 
-@pytest.mark.parametrize("program", [KEYS, WORKER, README], ids=["keys", "worker", "readme"])
+@pytest.mark.parametrize(
+    "program", [KEYS, WATCHES, LOCKS, README], ids=["keys", "watches", "locks", "readme"]
+)
 def test_a_program_prints_what_its_comments_say(run, installed, program):
     assert run(installed, program) == printed_by(program)
 
 
-def test_the_application_counts_visits(run, installed):
+def test_the_first_example_keeps_its_ttl(run, installed):
+    assert run(installed, KEYS + '    print(db.get_record("shop/tea").expires is None)').endswith("False\n")
+
+
+def test_the_application_limits_visits_and_leaves_no_key_of_its_own(run, installed):
     visits = """
 from fastapi.testclient import TestClient
 with TestClient(app) as client:
-    print([client.post("/visits/home").json() for _ in range(2)])
+    print([client.post("/visits/ada").json() for _ in range(3)][1:])
+    with kvraft.connect() as other, other.observe("shop/cron") as leaders:
+        next(filter(None, leaders))
+with kvraft.connect() as other:
+    print([record.key for record in other.scan(prefix="shop/")])
 """
-    assert run(installed, APPLICATION + visits) == "[1, 2]\n"
+    assert run(installed, APPLICATION + visits).splitlines() == [
+        "[{'visits': 2, 'sale': False, 'peers': 1}, {'detail': 'Too Many Requests'}]",
+        "[b'shop/visits/ada']",
+    ]
 
 
 def test_the_fixture_starts_a_server(run, installed):

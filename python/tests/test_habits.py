@@ -117,6 +117,38 @@ def test_a_child_of_a_fork_cannot_take_the_events_of_its_parent(run):
     assert run(program) == "refused\n1\n"
 
 
+def test_a_child_of_a_fork_cannot_read_the_cache_of_its_parent(run):
+    program = """
+        db = kvraft.connect(timeout=60)
+        db.put("shop/a", "1")
+        with db.cache(prefix="shop/") as cache:
+            if child := os.fork():
+                os.waitpid(child, 0)
+                cache.wait_for(db.put("shop/a", "2"))
+            try:
+                print(cache.is_current, end=" ")
+                print(cache.get("shop/a"))
+            except RuntimeError as error:
+                print(error)
+    """
+    refusal = "Cannot read the parent's cache in a child of a fork; call cache() in the child"
+    assert run(program, "-Wignore::DeprecationWarning") == f"False {refusal}\nTrue b'2'\n"
+
+
+def test_a_lease_that_a_pause_has_cost_is_logged(run):
+    program = """
+        import kvraft.aio, logging, sys
+        logging.basicConfig(stream=sys.stdout)
+        async def main():
+            async with kvraft.aio.connect(timeout=60) as db, db.lease(ttl=1):
+                await asyncio.sleep(0)
+                time.sleep(1)
+                await asyncio.sleep(0.1)
+        asyncio.run(main())
+    """
+    assert "is lost: this process has not renewed it in time" in run(program)
+
+
 def test_a_holder_that_is_cancelled_again_and_again_releases_its_lock(run):
     program = """
         import kvraft.aio

@@ -3,7 +3,7 @@ import weakref
 
 
 class Entry:
-    """Lets one with statement enter a lease, a lock, a registration or a watch, and warns if none does."""
+    """Lets one with statement enter an object such as a lock or a watch, and warns if none does."""
 
     def __init__(self, call: str) -> None:
         self._call = call

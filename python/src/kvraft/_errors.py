@@ -6,13 +6,17 @@ type Outcome = Literal["not-done", "refused", "done", "unknown"]
 class Error(Exception):
     """A failed call. `outcome` says whether a write has been applied, and `code` names the cause."""
 
+    code: str
+    outcome: Outcome
+    revision: int | None
+    """With the code ErrResultGone, the revision after the write."""
+
     def __init__(self, message: str, code: str, outcome: Outcome, revision: int | None = None) -> None:
         # A queue of tasks pickles an error, and calls its class with these again.
         super().__init__(message, code, outcome, revision)
         self.code = code
         self.outcome = outcome
         self.revision = revision
-        """With the code ErrResultGone, the revision after the write."""
 
     def __str__(self) -> str:
         return str(self.args[0])

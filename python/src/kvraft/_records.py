@@ -29,6 +29,13 @@ class Record:
 
 
 @dataclass(frozen=True, slots=True)
+class ListedKey:
+    """What a scan with `keys_only` yields."""
+
+    key: bytes
+
+
+@dataclass(frozen=True, slots=True)
 class Event:
     """One change of a key. Only a put has a `record`."""
 
@@ -39,7 +46,17 @@ class Event:
 
 
 @dataclass(frozen=True, slots=True)
+class Change:
+    """All events that a watch has for one revision."""
+
+    revision: int
+    events: tuple[Event, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class TxnResult:
+    """It is true if the transaction has `succeeded`."""
+
     succeeded: bool
     """Whether all conditions were true."""
     revision: int
@@ -55,17 +72,25 @@ def field_bytes(fields: dict[str, Any], name: str) -> bytes:
     return base64.b64decode(fields[name + "Base64"]) if text is None else text.encode()
 
 
+# A frozen dataclass sets each field by a call, which costs more than parsing it. So scans and watches fill an object with
+# the same slots, and then change its class.
+_RecordDraft = type("_RecordDraft", (), {"__slots__": Record.__slots__})
+_EventDraft = type("_EventDraft", (), {"__slots__": Event.__slots__})
+
+
 def record_of(fields: dict[str, Any]) -> Record:
-    expires = fields.get("expires")
-    return Record(
-        field_bytes(fields, "key"),
-        field_bytes(fields, "value"),
-        fields["created"],
-        fields["modified"],
-        fields["count"],
-        fields.get("lease"),
-        expires and datetime.fromisoformat(expires),
-    )
+    record = _RecordDraft()
+    record.key = fields["key"].encode() if "key" in fields else field_bytes(fields, "key")
+    record.value = fields["value"].encode() if "value" in fields else field_bytes(fields, "value")
+    record.created, record.modified, record.count = fields["created"], fields["modified"], fields["count"]
+    record.lease = fields.get("lease")
+    record.expires = datetime.fromisoformat(fields["expires"]) if "expires" in fields else None
+    record.__class__ = Record
+    return record  # type: ignore[no-any-return]
+
+
+def listed_key_of(fields: dict[str, Any]) -> ListedKey:
+    return ListedKey(field_bytes(fields, "key"))
 
 
 def record_of_headers(key: bytes, value: bytes, headers: Mapping[str, str]) -> Record:
@@ -82,9 +107,12 @@ def record_of_headers(key: bytes, value: bytes, headers: Mapping[str, str]) -> R
 
 
 def event_of(fields: dict[str, Any]) -> Event:
-    record = record_of(fields) if fields["type"] == "put" else None
-    key = field_bytes(fields, "key") if record is None else record.key
-    return Event(fields["type"], fields["revision"], key, record)
+    event = _EventDraft()
+    event.type, event.revision = fields["type"], fields["revision"]
+    record = event.record = record_of(fields) if event.type == "put" else None
+    event.key = field_bytes(fields, "key") if record is None else record.key
+    event.__class__ = Event
+    return event  # type: ignore[no-any-return]
 
 
 def result_of(fields: dict[str, Any] | None) -> Record | int | None:

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, get_args
 
-from ._values import Duration, Key, Query, Value, bytes_of, key_hex, ttl_text, whole
+from ._values import Duration, Keep, Key, Query, Value, bytes_of, key_hex, ttl_text, whole
 
 Operator = Literal["=", "!=", "<", ">"]
 
@@ -17,11 +17,15 @@ class HasLease(Protocol):
 
 @dataclass(frozen=True)
 class Condition:
+    """An item of `when` in `txn`."""
+
     fields: dict[str, Any] = field(repr=False)
 
 
 @dataclass(frozen=True)
 class Operation:
+    """An item of `then` or `otherwise` in `txn`."""
+
     fields: dict[str, Any] = field(repr=False)
 
 
@@ -33,10 +37,12 @@ def fields_of(kind: type[Condition | Operation], name: str, given: Iterable[obje
     return checked
 
 
-def lifetime_of(ttl: Duration | None, lease: HasLease | None) -> Query:
-    fields: Query = {} if ttl is None else {"ttl": ttl_text(ttl)}
+def lifetime_of(ttl: Duration | Keep | None, lease: HasLease | Keep | None) -> Query:
+    fields: Query = {} if ttl is None else {"ttl": "keep" if ttl == "keep" else ttl_text(ttl)}
     if lease is None:
         return fields
+    if lease == "keep":
+        return fields | {"lease": lease}
     if not isinstance(getattr(lease, "id", None), str):
         raise TypeError(f"Cannot use a {type(lease).__name__} as lease: wanted the result of lease()")
     return fields | {"lease": lease.id}
@@ -75,7 +81,10 @@ def get(key: Key) -> Operation:
     return Operation({"type": "get", "keyHex": key_hex(key)})
 
 
-def put(key: Key, value: Value, *, ttl: Duration | None = None, lease: HasLease | None = None) -> Operation:
+def put(
+    key: Key, value: Value, *, ttl: Duration | Keep | None = None, lease: HasLease | Keep | None = None
+) -> Operation:
+    """Without `ttl` and `lease`, the key stays for ever."""
     encoded = base64.b64encode(bytes_of(value)).decode()
     return Operation(
         {"type": "put", "keyHex": key_hex(key), "valueBase64": encoded, **lifetime_of(ttl, lease)}
@@ -92,4 +101,4 @@ def increment(
     """A sum beyond `min` or `max` fails the whole transaction. `ttl` is for a key that has no lifetime yet."""
     bounds = {name: whole(name, bound) for name, bound in (("min", min), ("max", max)) if bound is not None}
     fields = {"type": "increment", "keyHex": key_hex(key), "by": whole("by", by)}
-    return Operation({**fields, **bounds, **lifetime_of(ttl, None)})
+    return Operation({**fields, **bounds, **({} if ttl is None else {"ttl": ttl_text(ttl)})})

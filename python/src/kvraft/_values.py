@@ -2,17 +2,21 @@
 
 import json
 import math
+import re
 from datetime import UTC, datetime, timedelta
-from typing import Any
+from typing import Any, Literal
 
 type Key = str | bytes | tuple[str | int | datetime, ...]
 """A tuple gives the bytes of JavaScript's array key."""
 type Value = str | bytes | bytearray | memoryview
 type Duration = float | timedelta
 """A number is in seconds."""
+type Keep = Literal["keep"]
+"""As the `ttl` or the `lease` of a put, it keeps the one that the key has."""
 type Query = dict[str, str | int]
 
 _MIRRORED = str.maketrans("0123456789", "9876543210")
+_INTEGER = re.compile(r"~(?:[a-z]+|[A-Z]+\d+(?=-))(-?\d+)")
 
 
 def encode_key(parts: tuple[str | int | datetime, ...]) -> bytes:
@@ -40,12 +44,38 @@ def _encode_part(part: object) -> str:
     return f"~@{part.astimezone(UTC).isoformat(timespec='milliseconds').removesuffix('+00:00')}Z"
 
 
-def key_hex(key: Key) -> str:
+def decode_key(key: str | bytes) -> tuple[Any, ...]:
+    """Returns the strings, integers and datetimes of a key. Raises ValueError if no tuple gives that key."""
+    if not isinstance(key, str | bytes):
+        raise TypeError(f"Cannot decode a {type(key).__name__} as a key: wanted a str or bytes")
+    encoded = bytes_of(key)
+    try:
+        parts = tuple(map(_decode_part, encoded.decode().split("/")))
+        if encode_key(parts) == encoded:
+            return parts
+    except ValueError, OverflowError:
+        pass
+    raise ValueError(f"Cannot decode the key {key!r}: no tuple of strings, integers and datetimes gives it")
+
+
+def _decode_part(text: str) -> str | int | datetime:
+    """Accepts more than `_encode_part` returns, so the caller must compare."""
+    if text.startswith("~@"):
+        return datetime.fromisoformat(text[2:])
+    integer = _INTEGER.fullmatch(text)
+    return int(integer[1]) if integer else text.replace("~1", "/").replace("~0", "~")
+
+
+def key_bytes(key: Key) -> bytes:
     if isinstance(key, tuple):
-        return encode_key(key).hex()
+        return encode_key(key)
     if isinstance(key, str | bytes):
-        return bytes_of(key).hex()
+        return bytes_of(key)
     raise TypeError(f"Cannot use a {type(key).__name__} as a key: wanted a str, bytes or a tuple")
+
+
+def key_hex(key: Key) -> str:
+    return key_bytes(key).hex()
 
 
 def prefix_hex(prefix: Key) -> str:
@@ -99,6 +129,12 @@ def seconds_of(name: str, duration: Duration, least: float = 0.001) -> float:
 
 def ttl_text(ttl: Duration) -> str:
     return f"{round(seconds_of('ttl', ttl, 0.01) * 1000)}ms"
+
+
+def flag(name: str, given: bool) -> bool:
+    if not isinstance(given, bool):
+        raise TypeError(f"Cannot use a {type(given).__name__} as {name}: wanted True or False")
+    return given
 
 
 def whole(name: str, number: int, least: int = -(2**63)) -> int:

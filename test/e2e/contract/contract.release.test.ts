@@ -12,19 +12,13 @@ test("after a restore, a watch ends and a registration warns, although the URL n
   retired.stop();
   await stage.connect(10_000, [...stage.relays, retired]);
   const watches = await stage.each((driver) => driver.call("watch", "seen/"));
-  const caches = await stage.each((driver) => driver.form === "javascript" && driver.call("cache", "seen/"));
+  const caches = await stage.each((driver) => driver.call("cache", "seen/"));
   await stage.each((driver) => driver.call("register", driver.own("worker"), "up", 3_000));
   await stage.restore();
   await stage.each(async (driver, at) => {
     expect((await driver.failure("next", watches[at])).code).toBe("Unreachable");
     await until("a warning", () => driver.warnings.some((text) => /registration.*restart/s.test(text)));
-    if (caches[at] === false) return;
-    const read = () =>
-      driver.call("cached", caches[at], "seen/a").then(
-        () => undefined,
-        (error) => error,
-      );
-    expect((await until("the end of the cache", read)).message).toContain("restart");
+    expect((await driver.laterFailure("cached", caches[at])).message).toContain("restart");
   });
 });
 
@@ -42,6 +36,18 @@ test("a watch warns once of an outage of 30 s, and then goes on", async () => {
   await stage.each((driver) =>
     expect(driver.warnings).toEqual([expect.stringContaining("unable to follow")]),
   );
+});
+
+test("a cache warns once of an outage of 30 s, and is no longer current behind a silent member", async () => {
+  await using stage = await Stage.start(1);
+  await stage.connect(10_000);
+  const caches = await stage.each((driver) => driver.call("cache", "seen/"));
+  stage.setMode("silent");
+  await stage.each((driver) => until("a warning", () => driver.warnings.length > 0));
+  await stage.each(async (driver, at) => {
+    expect(await driver.call<boolean>("isCurrent", caches[at])).toBe(false);
+    expect(driver.warnings).toEqual([expect.stringContaining("unable to follow")]);
+  });
 });
 
 test("a watch and a waiter for a lock leave a member that falls silent", async () => {

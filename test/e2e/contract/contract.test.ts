@@ -115,6 +115,48 @@ test("a write whose answer is lost is repeated, and applied once", async () => {
   await stage.each(async (driver) => expect(await driver.call("increment", driver.own("n"))).toBe(3));
 });
 
+test("after a lost answer, a refusal of the repeat does not say that nothing has changed", async () => {
+  await using stage = await Stage.start(1);
+  await stage.connectAs(await stage.addUser("app", ""));
+  await stage.each((driver) => driver.call("increment", driver.own("n")));
+  stage.setMode("mute");
+  const failures = stage.each((driver) => driver.failure("increment", driver.own("n")));
+  await stage.each((driver) =>
+    until("the write", async () => (await stage.admin.getJson(driver.own("n"))) === 2),
+  );
+  await stage.admin.users.setPassword("app", "another long secret");
+  stage.setMode("open");
+  stage.relays[0]!.reset();
+  for (const { outcome, message } of await failures) {
+    expect(outcome).toBe("unknown");
+    expect(message).not.toMatch(/nothing/i);
+  }
+});
+
+test("a forbidden write blocks no later one, and the end of a permission or a password is reported", async () => {
+  await using stage = await Stage.start(1);
+  await stage.connectAs(await stage.addUser("app", "seen/"));
+  const watches = await stage.each((driver) => driver.call("watch", "seen/quiet/"));
+  const caches = await stage.each((driver) => driver.call("cache", "seen/"));
+  await stage.each(async (driver) => {
+    expect(await driver.failure("put", "other", "1")).toMatchObject({
+      code: "ErrPermission",
+      outcome: "refused",
+    });
+    await driver.call("put", "seen/a", "1");
+  });
+  await stage.admin.users.revoke("app", "app");
+  await stage.each(async (driver, at) => {
+    expect((await driver.failure("next", watches[at])).code).toBe("ErrPermission");
+    expect((await driver.laterFailure("cached", caches[at])).code).toBe("Closed");
+  });
+  await stage.connectAs({ user: "app", password: "a wrong SECRET" });
+  await stage.each(async (driver) => {
+    const { code, outcome, message } = await driver.failure("put", "seen/a", "2");
+    expect([code, outcome, message.includes("SECRET")]).toEqual(["ErrUnauthenticated", "refused", false]);
+  });
+});
+
 test("calls never queue behind watches and waits for locks, and the end of the client ends each wait", async () => {
   await using stage = await Stage.start(1);
   await stage.connect(neverMs);
@@ -184,12 +226,17 @@ test("a watch outlasts a restart and the end of all tokens, and fails at a gap i
   );
 });
 
-test("when all servers answer as another cluster, a watch ends, and no write goes there", async () => {
+test("when all servers answer as another cluster, a watch, a cache and an observer end, and no write goes there", async () => {
   await using stage = await Stage.start(1);
   await stage.connect(5_000);
   const watches = await stage.each((driver) => driver.call("watch", "seen/"));
+  const caches = await stage.each((driver) => driver.call("cache", "seen/"));
+  const observers = await stage.each((driver) => driver.call("observe", "leader"));
+  await stage.each((driver, at) => driver.call("nextLeader", observers[at]));
   await stage.restore();
   await stage.each(async (driver, at) => {
+    expect((await driver.laterFailure("cached", caches[at])).message).toContain("restart");
+    expect((await driver.failure("nextLeader", observers[at])).code).toBe("Unreachable");
     expect((await driver.failure("next", watches[at])).code).toBe("Unreachable");
     expect((await driver.failure("put", "a", "1")).outcome).toBe("not-done");
   });

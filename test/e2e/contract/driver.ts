@@ -26,9 +26,16 @@ const calls = {
   putAtOnce: (prefix, count) =>
     Promise.all(Array.from({ length: count }, (_, at) => outcomeOf(client.put(`${prefix}${at}`, "x")))),
   peakMiB: () => process.resourceUsage().maxRSS / 1024,
+  getStale: async (key) => new TextDecoder().decode((await client.getStale(key)).value.value),
   lock: async (name, ttlMs) => hold(await client.lock(name, { ttlMs })),
   isLost: (lock) => held[lock].signal.aborted,
+  incrementWhileHeld: async (key, lock) => Number(await client.increment(key, 1, { whileHeld: held[lock] })),
+  elect: async (name, value, ttlMs) => hold(await client.elect(name, value, { ttlMs })),
+  proclaim: (leadership, value) => held[leadership].proclaim(value),
+  observe: (name) => hold(client.observe(name)[Symbol.asyncIterator]()),
+  nextLeader: async (observer) => (await held[observer].next()).value?.valueText ?? null,
   register: async (key, value, ttlMs) => hold(await client.register(key, value, { ttlMs })),
+  update: (registration, value) => held[registration].update(value),
   release: (handle) => held[handle].release(),
   async watch(prefix) {
     const watch = client.watch({ prefix });
@@ -36,8 +43,9 @@ const calls = {
     return hold(keysOf(watch));
   },
   next: async (watch) => (await held[watch].next()).value,
-  cache: async (prefix) => hold(await client.cache({ prefix })),
-  cached: (cache, key) => held[cache].get(key),
+  cache: async (prefix, stale = false) => hold(await client.cache({ prefix, stale })),
+  cached: (cache) => Object.fromEntries(held[cache]),
+  waitFor: (cache, revision) => held[cache].waitFor(revision),
   isCurrent: (cache) => held[cache].isCurrent,
 };
 

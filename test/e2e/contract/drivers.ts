@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { cleanEnvironment } from "../../support/processes/binary.ts";
 import { installPythonPackages } from "../../support/processes/install.ts";
 import { track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 const root = join(import.meta.dir, "../../..");
 /** PYTHON_CLIENT names the `src` of another Python client, such as that of an earlier release. */
@@ -56,6 +57,20 @@ export class Driver {
       (value) => Promise.reject(new Error(`${this.form}: ${call} has returned ${JSON.stringify(value)}`)),
       (error) => error,
     );
+  }
+
+  /** Resolves with the error of a call, once that call fails. */
+  laterFailure(call: string, ...args: unknown[]): Promise<CallError> {
+    return until(`${call} fails`, () =>
+      this.call(call, ...args).then(
+        () => undefined,
+        (error) => error,
+      ),
+    );
+  }
+
+  signal(name: "SIGSTOP" | "SIGCONT"): void {
+    this.#child.kill(name);
   }
 
   async #read(): Promise<void> {

@@ -10,6 +10,11 @@ import { addAdministrator, makeSecureFiles } from "../cluster-security.ts";
 import { Driver, type Form, forms } from "./drivers.ts";
 import { Relay } from "./relay.ts";
 
+interface Login {
+  readonly user: string;
+  readonly password: string;
+}
+
 export class Stage {
   readonly cluster: Cluster;
   /** The ports on which the members really listen. */
@@ -34,8 +39,12 @@ export class Stage {
     const stage = new Stage(nodes, overrides, chosen);
     for (const server of stage.cluster.servers) server.start();
     await addAdministrator(stage.cluster);
-    stage.admin = stage.cluster.client({ timeoutMs: hangMs, pinned: true }, stage.ports);
+    stage.admin = stage.newAdmin();
     return stage;
+  }
+
+  newAdmin(): KVClient {
+    return this.cluster.client({ timeoutMs: hangMs, pinned: true }, this.ports);
   }
 
   /** Makes a further relay, as a load balancer or as the address of a retired machine. */
@@ -43,10 +52,13 @@ export class Stage {
     return this.#ends.adopt(new Relay(port, target), (relay) => relay.stop());
   }
 
-  async url(servers: readonly { port: number }[] = this.relays): Promise<string> {
+  async url(
+    servers: readonly { port: number }[] = this.relays,
+    login: Login = administrator,
+  ): Promise<string> {
     return formatClientUrl({
       servers: servers.map(({ port }) => ({ host: "127.0.0.1", port })),
-      login: administrator,
+      login,
       tls: { ca: await Bun.file(this.cluster.key!.ca).text() },
     });
   }
@@ -55,6 +67,21 @@ export class Stage {
   async connect(timeoutMs = hangMs, servers?: readonly { port: number }[]): Promise<void> {
     const url = await this.url(servers);
     await this.each((driver) => driver.call("connect", url, timeoutMs));
+  }
+
+  async connectAs(login: Login): Promise<void> {
+    const url = await this.url(this.relays, login);
+    await this.each((driver) => driver.call("connect", url, hangMs));
+  }
+
+  /** Adds a user, with a role of the same name for a prefix. */
+  async addUser(user: string, prefix: string): Promise<Login> {
+    const password = "long and secret";
+    await this.admin.users.add(user, password);
+    await this.admin.roles.add(user);
+    await this.admin.roles.grant(user, "readwrite", { prefix });
+    await this.admin.users.grant(user, user);
+    return { user, password };
   }
 
   /** Runs a step on all clients at once. Its error names each client that has failed. */

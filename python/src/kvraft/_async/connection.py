@@ -1,7 +1,7 @@
 import ssl
 from dataclasses import dataclass
 
-from .._http import PIECE_BYTES, Address, Limits, NoAnswer, Response, now
+from .._http import PIECE_BYTES, Address, Limits, NoAnswer, Response, TimedOut, now
 from .._session import Session
 from .._url import Server
 from .._wire import Parser, Tls
@@ -81,13 +81,19 @@ class Connection:
         response, self._parser.response = self._parser.response, None
         return response
 
-    async def read(self, limits: Limits) -> bytes:
-        """Returns the next bytes of a stream, or none at its end. A timeout or a cancellation loses nothing.
+    async def read(self, limits: Limits) -> bytes | None:
+        """Returns the next bytes of a stream, none at its end, or None at the deadline. A cancellation loses nothing.
 
         The patience counts from the last bytes, so a reader that polls also notices a silent server.
         """
         while not self._parser.body and not self._parser.is_complete:
-            await self._receive(min(self._moved_at + limits.patience, limits.deadline) - now())
+            silent_at = self._moved_at + limits.patience
+            try:
+                await self._receive(min(silent_at, limits.deadline) - now())
+            except TimedOut:
+                if limits.deadline < silent_at:
+                    return None
+                raise
         return self._parser.body.take_bytes()
 
     async def _send(self, plain: bytes, limits: Limits) -> None:

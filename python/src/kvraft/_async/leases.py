@@ -1,4 +1,4 @@
-"""Leases that are renewed in the background, and the locks and registrations that rest on them."""
+"""Leases that are renewed in the background, and the locks, elections and registrations that rest on them."""
 
 import contextlib
 import logging
@@ -13,8 +13,9 @@ from .._entry import Entry
 from .._errors import Error, LeaseLost, LockLost
 from .._http import now
 from .._records import field_bytes, record_of_headers
-from .._values import Key, Query, Value, bytes_of, json_bytes, key_hex, ttl_text
+from .._values import Key, Query, Value, bytes_of, json_bytes, key_bytes, ttl_text
 from .cluster import FIRST_ATTEMPT, Cluster, Request
+from .pool import Queue
 from .runtime import Background, Signal, finish
 
 _log = logging.getLogger("kvraft")
@@ -24,6 +25,8 @@ _WAITER_SILENCE_MAX = 10
 
 class Lease:
     """Its keys are deleted when the with statement ends, or `ttl` seconds after the process has died."""
+
+    ttl: float
 
     def __init__(self, cluster: Cluster, ttl: float, entry: Entry | None = None) -> None:
         self.ttl = ttl
@@ -161,6 +164,7 @@ class Lease:
         return sent_at
 
     async def _keep_alive(self) -> None:
+        why: object = "this process has not renewed it in time"
         try:
             pool = self._cluster.pool
             while not await pool.wait(self._ended, self._lost_at - 0.6 * self.ttl - now()) and not self.lost:
@@ -169,27 +173,34 @@ class Lease:
                     self._lost_at = sent_at + 0.9 * self.ttl
                     await self._check_lock_key(self._lost_at - now())
         except Error as error:
-            if not self._ended.is_set and not self._cluster.is_closed:
-                _log.warning("The lease %s is lost: %s", self.id, error)
+            why = error
         finally:
+            is_expected = self._ended.is_set or self._cluster.is_closed
             # After the end of the client, a lock still excludes others until its time has run out.
             if not self._cluster.is_closed:
                 self._end()
+        if not is_expected:
+            _log.warning("The lease %s is lost: %s", self.id, why)
 
 
 class Lock:
     """Excludes the holders of all clients. Leaving its with statement raises LockLost if it was lost before."""
 
-    def __init__(self, cluster: Cluster, name: Key, ttl: float, wait: float) -> None:
+    fence: int
+    """A number that is higher for each later holder."""
+
+    def __init__(
+        self, cluster: Cluster, name: bytes, ttl: float, wait: float, value: bytes | None = None
+    ) -> None:
         self.fence = 0
-        """A number that is higher for each later holder."""
         self._cluster = cluster
-        self._path = f"/v1/locks/{key_hex(name)}"
+        self._path = f"/v1/locks/{name.hex()}"
+        self._value = value
         self._wait = wait
         self._key = b""
         # A delayed request could take the lock again after its release, unless its lease ends with it.
         self._lease = Lease(cluster, ttl)
-        self._entry = Entry("lock")
+        self._entry = Entry("lock" if value is None else "elect")
         self._pid = os.getpid()
 
     @property
@@ -198,6 +209,7 @@ class Lock:
         return self._lease.lost
 
     async def wait_lost(self, timeout: float = math.inf) -> bool:
+        """Returns `lost`, as soon as that is true, or after `timeout` seconds."""
         return await self._lease.wait_lost(timeout)
 
     @property
@@ -241,7 +253,7 @@ class Lock:
             _log.warning("Cannot check that the key of the lock still exists: %s", error)
 
     async def _acquire(self, deadline: float) -> bool:
-        holder = json_bytes({"host": socket.gethostname(), "pid": os.getpid()})
+        holder = self._value or json_bytes({"host": socket.gethostname(), "pid": os.getpid()})
         query: Query = {"encoding": "hex", "lease": self._lease.id, "holder": f"%{holder.hex('%')}"}
         left: Callable[[], float] = lambda: min(_WAIT_MAX, max(0, deadline - now()))  # noqa: E731
         request = Request("POST", self._path, lambda: query | {"wait": f"{math.ceil(left() * 1000)}ms"})
@@ -259,13 +271,33 @@ class Lock:
         return not self._lease.lost
 
 
+class Leadership(Lock):
+    """The lock that the leader of an election holds. Other clients can observe its value."""
+
+    async def proclaim(self, value: str) -> None:
+        """Changes the value without a new election. Raises LockLost if the leadership has ended."""
+        when = [self.is_held.fields]
+        then = [statements.put(self._key, election_value(value), lease=self._lease).fields]
+        request = Request("POST", "/v1/txn", body=json_bytes({"if": when, "then": then}), is_write=True)
+        if (await self._cluster.call(request)).json()["branch"] == "else":
+            raise LockLost("The leadership has ended, so nothing has changed", "LockLost", "done")
+
+
+def election_value(value: str) -> bytes:
+    if not isinstance(value, str):
+        raise TypeError(f"Cannot use a {type(value).__name__} as the value of an election: wanted a str")
+    if not value:
+        raise ValueError("Cannot use an empty value in an election; give one, such as this process's address")
+    return value.encode()
+
+
 class Registration:
     """A key that exists while its with statement runs, and comes back after an outage."""
 
     def __init__(self, cluster: Cluster, key: Key, value: Value, ttl: float) -> None:
         self._cluster = cluster
-        self._is_free = statements.missing(key)
-        self._key, self._value = key, bytes_of(value)
+        self._key, self._value = key_bytes(key), bytes_of(value)
+        self._writers = Queue(1)
         self._lease = Lease(cluster, ttl)
         self._entry = Entry("register")
         self._stopped = Signal()
@@ -293,40 +325,73 @@ class Registration:
             keeper.cancel()
             await self._lease.revoke()
 
-    async def _put(self, when: list[dict[str, object]]) -> None:
+    async def update(self, value: Value) -> None:
+        """Changes the value. While another process has taken the key over, the value waits until the key is free.
+
+        After an Error with the outcome `unknown`, as in an outage, the value is written as soon as possible.
+        """
+        if self._keeper is None or self._pid != os.getpid():
+            raise ValueError("Cannot update a registration outside of its with statement or its process")
+        earlier, self._value = self._value, (own := bytes_of(value))
+        try:
+            await self._restore()
+        except Error as error:
+            if error.outcome == "refused" and self._value is own:
+                self._value = earlier
+            if error.outcome == "refused" or error.code == "Closed":
+                raise
+            text = f"Cannot update the registration now ({error.code}); it writes the value as soon as it can"
+            raise Error(text, error.code, "unknown") from None
+
+    async def _put(self, when: list[dict[str, object]]) -> bool:
         then = [statements.put(self._key, self._value, lease=self._lease).fields]
-        await self._cluster.call(
-            Request(
-                "POST", "/v1/txn", body=json_bytes({"if": when, "then": then}), is_write=True, lane="starts"
-            )
-        )
+        body = json_bytes({"if": when, "then": then})
+        done = await self._cluster.call(Request("POST", "/v1/txn", body=body, is_write=True, lane="starts"))
+        return bool(done.json()["branch"] == "then")
 
     async def _keep(self) -> None:
         logged = None
-        try:
-            while not await self._cluster.pool.wait(self._stopped, self._lease.ttl / 3):
-                try:
-                    await self._restore()
-                    logged = None
-                except Error as error:
-                    if error.code != logged and not self._stopped.is_set and not self._cluster.is_closed:
-                        _log.warning("A registration is delayed, and will be retried: %s", error)
-                    logged = error.code
-        finally:
-            # The with statement may have ended during the grant of a new lease.
-            if self._keeper is None:
-                await self._lease.revoke()
+        while not await self._cluster.pool.wait(self._stopped, self._lease.ttl / 3):
+            try:
+                await self._restore()
+                logged = None
+            except Error as error:
+                if error.code != logged and not self._stopped.is_set and not self._cluster.is_closed:
+                    _log.warning("A registration is delayed, and will be retried: %s", error)
+                logged = error.code
 
     async def _restore(self) -> None:
-        """Writes the key again if it is gone. While another process has taken it over, it stays that one's."""
+        """Writes the key if it is gone or outdated. While another process has taken it over, it stays that one's."""
+        ticket, deadline = Signal(), now() + self._cluster.timeout
+        try:
+            has_turn = await self._cluster.pool.enter(self._writers, ticket, deadline)
+            while has_turn and now() < deadline:
+                try:
+                    if self._stopped.is_set or await self._try_to_restore():
+                        return
+                except LeaseLost:
+                    self._lease._end()
+            raise Error("Cannot write the key of the registration in time", "Deadline", "not-done")
+        finally:
+            self._writers.leave(ticket)
+            # The with statement may have ended during the grant of a new lease.
+            if self._stopped.is_set:
+                await self._lease.revoke()
+
+    async def _try_to_restore(self) -> bool:
         if self._lease.lost:
             await self._lease.revoke()
             self._lease = Lease(self._cluster, self._lease.ttl)
             await self._lease._start()
+        modified = 0
         try:
-            request = Request("GET", f"/v1/kv/{key_hex(self._key)}", {"encoding": "hex"}, lane="starts")
-            await self._cluster.call(request)
+            request = Request("GET", f"/v1/kv/{self._key.hex()}", {"encoding": "hex"}, lane="starts")
+            found = await self._cluster.call(request)
+            record = record_of_headers(self._key, found.body, found.headers)
+            if record.lease != self._lease.id or record.value == self._value:
+                return True
+            modified = record.modified
         except Error as error:
             if error.code != "ErrNoKey":
                 raise
-            await self._put([self._is_free.fields])
+        return await self._put([statements.modified(self._key, "=", modified).fields])

@@ -6,6 +6,7 @@ from functools import partial
 
 from .._http import NOT_HTTP, Address, Limits, NoAnswer, Response, TimedOut, Unusable, now
 from .._url import Server, Url, parse_server
+from .._values import Query
 from .connection import Connection, Route
 from .pool import Pool
 from .runtime import Background, Signal, resolve
@@ -45,15 +46,22 @@ class Router:
         """Whether another cluster has taken the addresses, as after a restore, although some servers are silent."""
         return now() - self._foreign_since >= _REPLACED_AFTER
 
-    def target(self, path: str) -> str:
-        return path if self.cluster_id is None else f"{path}?cluster={self.cluster_id}"
+    def target(self, path: str, query: Query) -> str:
+        fields = query if self.cluster_id is None else {"cluster": self.cluster_id, **query}
+        return f"{path}?{'&'.join([f'{name}={text}' for name, text in fields.items()])}" if fields else path
 
     def note_answer(self, route: Route, response: Response) -> None:
-        """Raises Unusable for an answer of another cluster, or of a port that wants TLS."""
+        """Raises Unusable for an answer of another cluster, or of a port that wants TLS or has no HTTP."""
         if route is self.route:
             self._unanswered_since = math.inf
         if response.status == 421 and (error := response.error()).code == "WrongCluster":
             self._foreign_since = min(self._foreign_since, now())
+            raise Unusable(error)
+        if (
+            response.status == 404
+            and "kvraft-cluster" not in response.headers
+            and (error := response.error()).code == "NoPath"
+        ):
             raise Unusable(error)
         if response.headers.get("kvraft-cluster", "") == self.cluster_id:
             self._foreign_since = math.inf
@@ -198,7 +206,9 @@ class Router:
         await pool.open(connection, limits)
         try:
             try:
-                response = await connection.request("GET", self.target("/v1/auth"), {}, b"", limits, False)
+                response = await connection.request(
+                    "GET", self.target("/v1/auth", {}), {}, b"", limits, False
+                )
             except NoAnswer as failure:
                 # A port that speaks only the native protocol hangs up, but so does a server that stops.
                 if self.cluster_id is None and type(failure) is NoAnswer:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import math
 import os
 import socket
 from collections.abc import AsyncGenerator, Callable, Coroutine
@@ -171,22 +172,23 @@ async def finish(run: Callable[[], Coroutine[None, None, None]]) -> None:
 
 
 class Resumable:
-    """Runs a function that goes on when its caller is cancelled. The next call then waits for that run."""
+    """Runs a function that outlasts its caller's timeout or cancellation. The next call then waits for that run."""
 
     def __init__(self, run: Callable[[], Coroutine[None, None, None]]) -> None:
         self._run = run
         self._task: asyncio.Task[None] | None = None
 
-    async def __call__(self) -> None:
+    async def __call__(self, timeout: float) -> None:
         if self._task is None or self._task.cancelled():
             self._task = asyncio.create_task(self._run(), name="kvraft")
             # A caller may never come back for the error.
             self._task.add_done_callback(lambda done: done.cancelled() or done.exception())
         task = self._task
-        await asyncio.wait([task])
-        self._task = None
-        if not task.cancelled():
-            task.result()
+        await asyncio.wait([task], timeout=None if timeout == math.inf else max(0, timeout))
+        if task.done():
+            self._task = None
+            if not task.cancelled():
+                task.result()
 
     def cancel(self) -> None:
         if self._task is not None:

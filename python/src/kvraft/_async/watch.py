@@ -1,15 +1,18 @@
 import json
 import math
 import os
+import re
 import threading
 from collections import deque
+from collections.abc import Callable
+from itertools import takewhile
 from typing import Self
 
 from .._entry import Entry
 from .._errors import Error, error_of
-from .._http import Limits, NoAnswer, TimedOut
-from .._records import Event, event_of
-from .._values import Query
+from .._http import Limits, NoAnswer, TimedOut, now
+from .._records import Change, Event, event_of
+from .._values import Duration, Query, seconds_of
 from .cluster import Cluster, Request
 from .connection import Connection
 from .runtime import Cancelled, Resumable
@@ -17,17 +20,23 @@ from .runtime import Cancelled, Resumable
 _SILENCE_MAX = 18
 """A member sends its progress every 15 s."""
 _PAUSE = 0.1
+_DATA = re.compile(rb"\ndata: (.*)")
+_LAST_ID = re.compile(rb"(?s:.*)^id: (.*)", re.MULTILINE)
 
 
 class Watch:
     """The changes of some keys, in their order. It resumes at any member without a gap or a repeat, or raises."""
 
-    def __init__(self, cluster: Cluster, query: Query, after: int | None) -> None:
+    def __init__(self, cluster: Cluster, query: Query, after: int | None, resumes: bool = True) -> None:
         self._cluster = cluster
         self._query = query
+        self._resumes = resumes
+        """If not, the end of the stream raises NoAnswer."""
         self._position = None if after is None else str(after)
-        """The id of the last event that has arrived."""
-        self._events: deque[Event | Error] = deque()
+        """The id of the last event that has arrived. It has a dot if more events of that revision follow."""
+        self._events: deque[Event] = deque()
+        self._failure: Error | None = None
+        """It is raised after the events."""
         self._unparsed = bytearray()
         self._connection: Connection | None = None
         self._connect = Resumable(self._open)
@@ -44,10 +53,10 @@ class Watch:
         self._pid = os.getpid()
         try:
             # The first event has the position, from which no later change may be missed.
-            while self._connection is None or self._position is None:
-                await self._advance()
-                if self._events and isinstance(self._events[0], Error):
-                    raise self._events[0]
+            while self._is_open and (self._connection is None or self._position is None):
+                await self._advance(math.inf)
+                if self._failure is not None and not self._events:
+                    raise self._failure
         except BaseException:
             self.close()
             raise
@@ -70,6 +79,36 @@ class Watch:
         return self
 
     async def __anext__(self) -> Event:
+        if (event := await self._read(self._take_event, math.inf)) is None:
+            raise StopAsyncIteration
+        return event
+
+    async def next_change(self, timeout: Duration | None = None) -> Change | None:
+        """Returns all events of the next revision, or None after `timeout`. Once the watch is closed, it raises."""
+        deadline = math.inf if timeout is None else now() + seconds_of("timeout", timeout, 0)
+        change = await self._next_change(deadline)
+        if change is None and not self._is_open:
+            raise Error("Cannot read the watch, because it is closed", "Closed", "not-done")
+        return change
+
+    async def _next_change(self, deadline: float = math.inf) -> Change | None:
+        return await self._read(self._take_change, deadline)
+
+    def _take_event(self) -> Event | None:
+        return self._events.popleft() if self._events else None
+
+    def _take_change(self) -> Change | None:
+        events = self._events
+        if not events or (events[0].revision == events[-1].revision and "." in str(self._position)):
+            return None
+        revision = events[0].revision
+        taken = tuple(takewhile(lambda event: event.revision == revision, events))
+        for _ in taken:
+            events.popleft()
+        return Change(revision, taken)
+
+    async def _read[T](self, take: Callable[[], T | None], deadline: float) -> T | None:
+        """Returns None at the deadline, and when the watch is closed."""
         if not self._entry.is_claimed:
             raise ValueError("Cannot read a watch outside of its with statement")
         if self._pid != os.getpid():
@@ -79,39 +118,40 @@ class Watch:
         if not self._reader.acquire(blocking=False):
             raise RuntimeError("Cannot read a watch in two tasks or threads at once; call watch() in each")
         try:
-            return await self._next_event()
+            is_late = False
+            while self._is_open:
+                if (taken := take()) is not None or is_late:
+                    return taken
+                if self._failure is not None:
+                    raise self._failure
+                try:
+                    await self._advance(deadline)
+                except Error as error:
+                    if error.code != "Deadline":
+                        raise
+                is_late = now() >= deadline
+            return None
         finally:
             self._reader.release()
 
-    async def _next_event(self) -> Event:
-        while self._is_open and not self._events:
-            try:
-                await self._advance()
-            except Error as error:
-                if error.code != "Deadline":
-                    raise
-        if not self._is_open:
-            raise StopAsyncIteration
-        if isinstance(self._events[0], Error):
-            raise self._events[0]
-        event = self._events.popleft()
-        assert isinstance(event, Event)
-        return event
-
     async def _open(self) -> None:
         headers = {} if self._position is None else {"Last-Event-ID": self._position}
-        request = Request("GET", "/v1/watch", self._query, headers=headers, lane="starts", streams=True)
+        request = Request(
+            "GET", "/v1/watch", self._query, headers=headers, lane="starts", streams=True, follows=True
+        )
         _, self._connection = await self._cluster.open(request)
+        if not self._is_open:
+            self._disconnect()
 
-    async def _advance(self) -> None:
+    async def _advance(self, deadline: float) -> None:
         self._is_reading = True
         try:
             if self._connection is None:
-                await self._connect()
+                await self._connect(deadline - now())
             elif not self._is_open or self._cluster.is_closed:
                 self._disconnect()
-            elif not self._parse(await self._connection.read(Limits(_SILENCE_MAX, math.inf))):
-                raise NoAnswer
+            elif (received := await self._connection.read(Limits(_SILENCE_MAX, deadline))) is not None:
+                self._parse(received)
         except Cancelled:
             # The connection stays, or a reader that polls would get no progress, and notice no silence.
             raise
@@ -119,8 +159,10 @@ class Watch:
             if isinstance(failure, TimedOut) and self._connection is not None:
                 self._cluster.router.leave(self._connection.route)
             self._disconnect()
-            if self._is_open:
-                await self._cluster.pause(_PAUSE)
+            if self._is_open and self._failure is None:
+                if not self._resumes:
+                    raise
+                await self._cluster.pause(min(_PAUSE, deadline - now()))
         except BaseException:
             self._disconnect()
             raise
@@ -129,33 +171,31 @@ class Watch:
             if not self._is_open:
                 self._disconnect()
 
-    def _parse(self, received: bytes) -> bool:
-        """Returns whether the stream goes on."""
+    def _parse(self, received: bytes) -> None:
+        """Raises NoAnswer at the end of the stream."""
+        if not received:
+            raise NoAnswer
         searched = max(0, len(self._unparsed) - 1)
         self._unparsed += received
         end = self._unparsed.rfind(b"\n\n", searched)
-        events, position, goes_on = self._events.copy(), self._position, len(received) > 0
-        texts = self._unparsed.take_bytes(end + 2).decode().split("\n\n")[:-1] if end >= 0 else []
-        blocks = [dict([line.split(": ", 1) for line in text.split("\n")]) for text in texts]
+        if end < 0:
+            return
+        text = self._unparsed.take_bytes(end + 2)
         # One call of the parser for all events is cheaper than a call for each.
-        for fields, data in zip(
-            blocks, json.loads(f"[{','.join([each['data'] for each in blocks])}]"), strict=True
-        ):
-            if fields.get("event") == "failure":
-                error = error_of(data["error"])
-                # After the end of a token or a member, the next request finds out whether the watch can go on.
-                if error.outcome != "not-done" and error.code != "ErrUnauthenticated":
-                    events.append(error)
-                elif self._connection is not None:
-                    self._cluster.router.leave(self._connection.route)
-                goes_on = False
-                break
-            if "event" not in fields:
-                events.append(event_of(data))
-            position = fields["id"]
+        messages = json.loads(b"[%b]" % b",".join(_DATA.findall(text)))
+        events = self._events + deque([event_of(fields) for fields in messages if "type" in fields])
+        last_id = _LAST_ID.match(text)
+        position = self._position if last_id is None else last_id[1].decode()
         # No signal's handler runs within this assignment, so Ctrl-C cannot make an event come twice.
         self._events, self._position = events, position
-        return goes_on
+        if messages and "error" in messages[-1]:
+            error = error_of(messages[-1]["error"])
+            # After the end of a token or a member, the next request finds out whether the watch can go on.
+            if error.outcome != "not-done" and error.code != "ErrUnauthenticated":
+                self._failure = error
+            elif self._connection is not None:
+                self._cluster.router.leave(self._connection.route)
+            raise NoAnswer
 
     def _disconnect(self) -> None:
         connection, self._connection = self._connection, None

@@ -3,37 +3,51 @@ import json
 import math
 import os
 import random
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, Self
-from urllib.parse import parse_qsl
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Literal, Self, overload
 
 from .. import _statements as statements
 from .._digits import dump_with_digits, load_with_digits
 from .._entry import Entry
 from .._errors import Conflict, Error, LockLost
 from .._http import Response, now
-from .._records import Record, TxnResult, field_bytes, record_of, record_of_headers, result_of
+from .._records import (
+    ListedKey,
+    Record,
+    TxnResult,
+    field_bytes,
+    listed_key_of,
+    record_of,
+    record_of_headers,
+    result_of,
+)
 from .._statements import Condition, Operation, fields_of, lifetime_of
 from .._url import parse_url
 from .._values import (
     Duration,
+    Keep,
     Key,
     Query,
     Value,
     bytes_of,
     check_names,
+    flag,
     json_bytes,
+    key_bytes,
     key_hex,
     prefix_hex,
     range_query,
     seconds_of,
+    ttl_text,
     whole,
 )
+from .cache import Cache
 from .cluster import Cluster, Request
-from .leases import Lease, Lock, Registration
+from .leases import Leadership, Lease, Lock, Registration, election_value
+from .observer import Observer
+from .scan import Scan
 from .watch import Watch
 
-_PAGE_ROWS_MAX = 10_000
 _DELETED_KEYS_MAX = 5_000
 
 
@@ -71,35 +85,55 @@ class Client:
         """Ends all calls, watches and waits with the code Closed. Any thread or a signal handler may call this."""
         self._cluster.close()
 
-    def get(self, key: Key) -> bytes | None:
-        response = self._get(key_hex(key))
+    def get(self, key: Key, *, stale: bool = False) -> bytes | None:
+        """Sees each write that was acknowledged before. A `stale` read needs no quorum, and may miss the newest writes."""
+        response = self._get(key_hex(key), stale)
         return None if response is None else response.body
 
-    def get_text(self, key: Key) -> str | None:
-        value = self.get(key)
+    def get_text(self, key: Key, *, stale: bool = False) -> str | None:
+        value = self.get(key, stale=stale)
         return None if value is None else value.decode()
 
-    def get_json(self, key: Key, default: Any = None) -> Any:
-        value = self.get(key)
+    def get_json(self, key: Key, default: Any = None, *, stale: bool = False) -> Any:
+        value = self.get(key, stale=stale)
         return default if value is None else json.loads(value)
 
-    def get_record(self, key: Key) -> Record | None:
-        digits = key_hex(key)
-        response = self._get(digits)
-        return (
-            None
-            if response is None
-            else record_of_headers(bytes.fromhex(digits), response.body, response.headers)
-        )
+    def get_record(self, key: Key, *, stale: bool = False) -> Record | None:
+        encoded = key_bytes(key)
+        response = self._get(encoded.hex(), stale)
+        return None if response is None else record_of_headers(encoded, response.body, response.headers)
 
-    def _get(self, digits: str) -> Response | None:
+    def _get(self, digits: str, stale: bool) -> Response | None:
+        request = Request("GET", f"/v1/kv/{digits}", {"encoding": "hex"}, is_stale=flag("stale", stale))
         try:
-            return self._cluster.call(Request("GET", f"/v1/kv/{digits}", {"encoding": "hex"}))
+            return self._cluster.call(request)
         except Error as error:
             if error.code != "ErrNoKey":
                 raise
             return None
 
+    def get_many(self, keys: Iterable[Key]) -> list[Record | None]:
+        """Returns a record or None for each key, all of one revision. It has the limits of one transaction."""
+        if isinstance(keys, str | bytes | tuple):
+            raise TypeError(f"Cannot get several keys: a {type(keys).__name__} is one key; give a list")
+        body = json_bytes({"then": [statements.get(key).fields for key in keys]})
+        done = (self._cluster.call(Request("POST", "/v1/txn", body=body))).json()
+        return [fields and record_of(fields) for fields in done["results"]]
+
+    def count(
+        self,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        stale: bool = False,
+    ) -> int:
+        """Returns the number of keys in a range."""
+        query = range_query(prefix, start, end) | {"count": 1}
+        request = Request("GET", "/v1/kv", query, is_stale=flag("stale", stale))
+        return int((self._cluster.call(request)).json()["count"])
+
+    @overload
     def scan(
         self,
         *,
@@ -109,37 +143,52 @@ class Client:
         after: Key | None = None,
         reverse: bool = False,
         limit: int | None = None,
-    ) -> Iterator[Record]:
-        """Yields the records of a range, all of one revision. `after` continues behind a key, in either direction."""
+        keys_only: Literal[False] = False,
+        stale: bool = False,
+    ) -> Scan[Record]: ...
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        after: Key | None = None,
+        reverse: bool = False,
+        limit: int | None = None,
+        keys_only: Literal[True],
+        stale: bool = False,
+    ) -> Scan[ListedKey]: ...
+    def scan(
+        self,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        after: Key | None = None,
+        reverse: bool = False,
+        limit: int | None = None,
+        keys_only: bool = False,
+        stale: bool = False,
+    ) -> Scan[Any]:
+        """Reads a range, whose `end` is exclusive. `after` continues behind a key, in either direction."""
         query = range_query(prefix, start, end)
         if after is not None and reverse:
             query["end"] = min(key_hex(after), str(query.get("end", "g")))
         elif after is not None:
             query["after"] = key_hex(after)
-        return self._scan(
-            query | {"reverse": int(reverse)}, math.inf if limit is None else whole("limit", limit, 0)
-        )
-
-    def _scan(self, query: Query, left: float) -> Iterator[Record]:
-        while left > 0:
-            request = Request("GET", "/v1/kv", query | {"limit": int(min(left, _PAGE_ROWS_MAX))})
-            page = (self._cluster.call(request)).json()
-            for fields in page["records"]:
-                yield record_of(fields)
-            left = left - len(page["records"]) if page["more"] else 0
-            query = {
-                name: text
-                for name, text in parse_qsl(page.get("nextQuery", "?")[1:], True)
-                if name != "cluster"
-            }
+        query |= {"reverse": int(reverse), "keys": int(flag("keys_only", keys_only))}
+        first = Request("GET", "/v1/kv", query, is_stale=flag("stale", stale))
+        rows = math.inf if limit is None else whole("limit", limit, 0)
+        return Scan(self._cluster, first, listed_key_of if keys_only else record_of, rows)
 
     def put(
         self,
         key: Key,
         value: Value,
         *,
-        ttl: Duration | None = None,
-        lease: Lease | None = None,
+        ttl: Duration | Keep | None = None,
+        lease: Lease | Keep | None = None,
         if_revision: int | None = None,
         if_missing: bool = False,
         while_held: Lock | None = None,
@@ -158,8 +207,8 @@ class Client:
         key: Key,
         value: Any,
         *,
-        ttl: Duration | None = None,
-        lease: Lease | None = None,
+        ttl: Duration | Keep | None = None,
+        lease: Lease | Keep | None = None,
         if_revision: int | None = None,
         if_missing: bool = False,
         while_held: Lock | None = None,
@@ -192,7 +241,11 @@ class Client:
         return done
 
     def put_many[K: Key](
-        self, items: Mapping[K, Value], *, ttl: Duration | None = None, lease: Lease | None = None
+        self,
+        items: Mapping[K, Value],
+        *,
+        ttl: Duration | Keep | None = None,
+        lease: Lease | Keep | None = None,
     ) -> int:
         """Puts all items in one transaction, and returns its revision."""
         if not isinstance(items, Mapping):
@@ -207,6 +260,18 @@ class Client:
             if error.code != "ErrResultGone" or error.revision is None:
                 raise
             return error.revision
+
+    def expire(self, key: Key, ttl: Duration, *, while_held: Lock | None = None) -> bool:
+        """Gives a key a new TTL, and keeps its value and its lease. Returns whether the key exists."""
+        return self._change_lifetime(key, {"type": "expire", "ttl": ttl_text(ttl)}, while_held)
+
+    def persist(self, key: Key, *, while_held: Lock | None = None) -> bool:
+        """Removes the TTL of a key, and keeps its value and its lease. Returns whether the key exists."""
+        return self._change_lifetime(key, {"type": "persist"}, while_held)
+
+    def _change_lifetime(self, key: Key, fields: Query, lock: Lock | None) -> bool:
+        then = [Operation({**fields, "keyHex": key_hex(key)})]
+        return (self.txn(when=[statements.exists(key)], then=then, while_held=lock)).succeeded
 
     def delete(self, key: Key, *, if_revision: int | None = None, while_held: Lock | None = None) -> bool:
         """Returns whether the key existed."""
@@ -225,14 +290,20 @@ class Client:
             if error.code != "ErrTooMuch" or error.outcome == "unknown":
                 raise
         deleted, query = 0, query | {"keys": 1, "limit": _DELETED_KEYS_MAX}
-        while True:
-            page = (self._cluster.call(Request("GET", "/v1/kv", query))).json()
-            keys = [field_bytes(fields, "key") for fields in page["records"]]
-            self._apply([statements.delete(key) for key in keys])
-            deleted += len(keys)
-            if not page["more"]:
-                return deleted
-            query["after"] = keys[-1].hex()
+        try:
+            while True:
+                page = (self._cluster.call(Request("GET", "/v1/kv", query))).json()
+                keys = [field_bytes(fields, "key") for fields in page["records"]]
+                self._apply([statements.delete(key) for key in keys])
+                deleted += len(keys)
+                if not page["more"]:
+                    return deleted
+                query["after"] = keys[-1].hex()
+        except Error as error:
+            if deleted == 0:
+                raise
+            text = f"The deletion has failed with {error.code} after {deleted} keys; repeat it for the rest"
+            raise Error(text, error.code, "unknown") from None
 
     def increment(
         self,
@@ -332,15 +403,77 @@ class Client:
             query["key"] = key_hex(key)
         return Watch(self._cluster, query, None if after is None else whole("after", after, 0))
 
+    @overload
+    def cache(
+        self,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        stale: bool = False,
+        max_bytes: int = 64 * 2**20,
+    ) -> Cache[bytes]: ...
+    @overload
+    def cache[V](
+        self,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        decode: Callable[[bytes], V],
+        stale: bool = False,
+        max_bytes: int = 64 * 2**20,
+    ) -> Cache[V]: ...
+    def cache(
+        self,
+        *,
+        prefix: Key | None = None,
+        start: Key | None = None,
+        end: Key | None = None,
+        decode: Callable[[bytes], Any] = bytes,
+        stale: bool = False,
+        max_bytes: int = 64 * 2**20,
+    ) -> Cache[Any]:
+        """Loads a range in a with statement, and follows its changes.
+
+        If `decode` raises, the key keeps its last valid value, and a warning is logged. With `stale`, the cache starts
+        with any member's data if no leader answers within 2 s. It ends if its keys and values, with 256 bytes more for
+        each key, exceed `max_bytes`.
+        """
+        if not callable(decode):
+            raise TypeError(f"Cannot use a {type(decode).__name__} as decode: wanted a function of bytes")
+        query, most = range_query(prefix, start, end), whole("max_bytes", max_bytes, 1)
+        return Cache(self._cluster, query, decode, flag("stale", stale), most)
+
     def lease(self, ttl: Duration = 10) -> Lease:
+        """Grants a lease in a with statement, and renews it in the background."""
         return Lease(self._cluster, seconds_of("ttl", ttl, 0.1), Entry("lease"))
 
     def lock(self, name: Key, *, wait: Duration | None = None, ttl: Duration = 10) -> Lock:
         """Waits for ever, or raises LockTimeout after `wait`. A holder that dies keeps the lock for `ttl`."""
-        if not key_hex(name):
-            raise ValueError("Cannot take a lock without a name")
-        seconds = math.inf if wait is None else seconds_of("wait", wait, 0)
-        return Lock(self._cluster, name, seconds_of("ttl", ttl, 0.1), seconds)
+        return Lock(self._cluster, _lock_name(name), seconds_of("ttl", ttl, 0.1), _wait_seconds(wait))
+
+    def elect(self, name: Key, value: str, *, wait: Duration | None = None, ttl: Duration = 10) -> Leadership:
+        """Waits as `lock` does, until this process leads. Observers then see `value`, which must not be empty."""
+        seconds = seconds_of("ttl", ttl, 0.1)
+        return Leadership(
+            self._cluster, _lock_name(name), seconds, _wait_seconds(wait), election_value(value)
+        )
+
+    def observe(self, name: Key) -> Observer:
+        """Follows the leader of an election in a with statement."""
+        return Observer(self._cluster, _lock_name(name))
 
     def register(self, key: Key, value: Value, *, ttl: Duration = 10) -> Registration:
+        """Puts a key in a with statement, also over an existing one. It expires `ttl` after the process has died."""
         return Registration(self._cluster, key, value, seconds_of("ttl", ttl, 0.1))
+
+
+def _lock_name(name: Key) -> bytes:
+    if not (encoded := key_bytes(name)):
+        raise ValueError("Cannot use a lock or an election without a name")
+    return encoded
+
+
+def _wait_seconds(wait: Duration | None) -> float:
+    return math.inf if wait is None else seconds_of("wait", wait, 0)

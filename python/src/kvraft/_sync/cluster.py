@@ -42,6 +42,10 @@ class Request:
     waits: bool = False
     """Whether a healthy member may be silent for longer than `patience`."""
     streams: bool = False
+    follows: bool = False
+    """Whether it is repeated for ever, so that only the log tells of an outage."""
+    is_stale: bool = False
+    """A stale read needs no leader."""
 
 
 @dataclass(slots=True)
@@ -75,7 +79,7 @@ class Cluster:
         self._token: str | None = None
         self._lease_clock = (0, now())
         self._outage_since: float | None = None
-        """Since when watches have failed to connect. Infinite once that is logged."""
+        """Since when watches and caches have failed to connect. Infinite once that is logged."""
 
     def __repr__(self) -> str:
         return ",".join(map(str, self._url.servers))
@@ -138,7 +142,7 @@ class Cluster:
                 if request.waits:
                     lane.leave(call.ticket)
                     call.ticket, has_turn = Signal(), False
-                if request.streams:
+                if request.follows:
                     self._note_outage(failures)
                 if is_hopeless := router.is_replaced or all(
                     isinstance(failures.get(each), Unusable) for each in router.servers
@@ -152,7 +156,7 @@ class Cluster:
             if call.waiting is not None:
                 call.waiting.close()
         code = "Closed" if self.is_closed else "Unreachable" if is_hopeless else "Deadline"
-        why = "the client is closed" if self.is_closed else _text_of(failures)
+        why = "the client is closed" if self.is_closed else _text_of(failures, call.is_in_doubt)
         if call.is_in_doubt:
             raise Error(f"The outcome of the write is unknown: {why}", code, "unknown")
         if not why and has_queued:
@@ -164,7 +168,7 @@ class Cluster:
         since = self._outage_since = self._outage_since or now()
         if now() - since >= _OUTAGE_WARNED_AFTER:
             self._outage_since = math.inf
-            text = "A watch has been unable to follow the cluster for %d s, and keeps trying: %s"
+            text = "A watch or a cache has been unable to follow the cluster for %d s, and keeps trying: %s"
             _log.warning(text, _OUTAGE_WARNED_AFTER, _text_of(failures))
 
     def _attempt(self, call: _Call, route: Route, factor: int) -> tuple[Response, Connection]:
@@ -175,7 +179,8 @@ class Cluster:
             connection = pool.take(route, limits)
             if self._token is None and self._url.login is not None:
                 self._log_in(pool, connection, limits)
-            if self.router.cluster_id is None or started_at - self.router.members_at >= _MEMBERS_AGE_MAX:
+            is_due = self.router.cluster_id is None or started_at - self.router.members_at >= _MEMBERS_AGE_MAX
+            if is_due and not request.is_stale:
                 self._ask_for_members(pool, connection, limits)
             if request.waits:
                 response, connection = self._wait(call, connection)
@@ -185,7 +190,8 @@ class Cluster:
             if connection is not None:
                 pool.keep(connection)
             if call.is_in_doubt and error.outcome != "done":
-                raise Error(f"The outcome of the write is unknown: {error}", error.code, "unknown") from None
+                text = f"The outcome of the write is unknown: {without_promise(error)}"
+                raise Error(text, error.code, "unknown") from None
             raise
         except BaseException as failure:
             if connection is not None and connection is not call.waiting:
@@ -198,7 +204,8 @@ class Cluster:
             elif not request.waits:
                 self.router.note_abandoned(route, started_at, min(FIRST_ATTEMPT, self.timeout / 2))
             raise
-        self._outage_since = None
+        if not request.is_stale:
+            self._outage_since = None
         return response, connection
 
     def _wait(self, call: _Call, connection: Connection) -> tuple[Response, Connection]:
@@ -250,7 +257,7 @@ class Cluster:
         router.learn(pool, members, listed["leader"], limits.deadline)
 
     def _ask(self, connection: Connection, method: str, path: str, body: bytes, limits: Limits) -> Response:
-        token, target = self._token, self.router.target(path)
+        token, target = self._token, self.router.target(path, {})
         response = connection.request(method, target, _headers_of(token), body, limits, False)
         self._check(connection, response, token if path != "/v1/login" else None)
         return response
@@ -267,9 +274,7 @@ class Cluster:
                 call.session, connection.session = connection.session or self._new_session(), None
             headers["Kvraft-Session"] = call.session.header
         query = request.query() if callable(request.query) else request.query
-        target = self.router.target(request.path) + "".join(
-            [f"&{name}={text}" for name, text in query.items()]
-        )
+        target = self.router.target(request.path, query | {"stale": 1} if request.is_stale else query)
         try:
             response = connection.request(
                 request.method, target, headers, request.body, limits, request.streams
@@ -287,6 +292,8 @@ class Cluster:
                 self._note_clock(response)
                 call.session = None
                 raise NoAnswer(error)
+        if request.is_stale and self.router.cluster_id is None:
+            self.router.cluster_id = response.headers.get("kvraft-cluster")
         self._check(connection, response, token)
         return response
 
@@ -323,5 +330,14 @@ def _headers_of(token: str | None) -> dict[str, str]:
     return {} if token is None else {"Authorization": f"Bearer {token}"}
 
 
-def _text_of(failures: Failures) -> str:
-    return "; ".join(f"{server}: {failure}" for server, failure in failures.items())
+def without_promise(failure: Exception) -> str:
+    """A refusal speaks only of its own attempt, and its text may say that nothing has changed."""
+    cause = failure.args[0] if isinstance(failure, NoAnswer) and failure.args else failure
+    if isinstance(cause, Error) and cause.outcome != "unknown":
+        return f"a later attempt has failed with {cause.code}"
+    return str(failure)
+
+
+def _text_of(failures: Failures, is_in_doubt: bool = False) -> str:
+    text_of = without_promise if is_in_doubt else str
+    return "; ".join(f"{server}: {text_of(failure)}" for server, failure in failures.items())

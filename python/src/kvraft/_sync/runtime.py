@@ -4,6 +4,7 @@ gevent and eventlet may patch the standard library after this import, so each of
 """
 
 import errno
+import math
 import os
 import select
 import socket
@@ -133,13 +134,30 @@ def finish(run: Callable[[], None]) -> None:
 
 
 class Resumable:
-    """Nothing cancels a thread, so this only calls the function."""
+    """Runs a function that continues after a timeout of its caller. The next call then waits for that run."""
 
     def __init__(self, run: Callable[[], None]) -> None:
         self._run = run
+        self._done: Signal | None = None
+        self._error: Exception | None = None
 
-    def __call__(self) -> None:
-        self._run()
+    def __call__(self, timeout: float) -> None:
+        if self._done is None:
+            if timeout == math.inf:
+                return self._run()
+            self._done = done = Signal()
+            Background(lambda: self._run_until(done))
+        if self._done.wait(timeout):
+            error, self._error, self._done = self._error, None, None
+            if error is not None:
+                raise error
+
+    def _run_until(self, done: Signal) -> None:
+        try:
+            self._run()
+        except Exception as error:
+            self._error = error
+        done.set()
 
     def cancel(self) -> None:
         pass
