@@ -68,10 +68,10 @@ export interface ListenerOwner<Context> extends ConnectionOwner<Context> {
 
 /** Takes the connections of HTTP/1.1 and HTTP/2 that arrive at a native port. */
 export interface HttpAcceptor {
-  /** The protocols that a TLS handshake offers, the preferred one first. */
-  readonly alpn: readonly string[];
+  /** Returns the protocols that a TLS handshake offers, the preferred one first. */
+  alpn(): readonly string[];
   /** Must refuse the socket if there is a `problem`, or if it lacks the TLS that the port's clients need. */
-  accept(socket: Socket, problem: string | undefined): SocketHandler;
+  accept(socket: Socket, problem: string | undefined, alpn: readonly string[]): SocketHandler;
 }
 
 export interface ListenerOptions {
@@ -287,13 +287,14 @@ export class Listener<Context = unknown> {
       problem = why;
       socket.hearRejected?.();
     };
-    this.#guard.accept(socket, rejected, http.alpn);
+    const alpn = http.alpn();
+    this.#guard.accept(socket, rejected, alpn);
     return new ProtocolSwitch(link, (isHttp) => {
       if (!connection.isOpen) return link;
       // The key holder's server name is exempt from client certificates, and only the native protocol can prove the key.
       if (isHttp && !socket.isNamed) {
         link.closed("it speaks HTTP");
-        return http.accept(socket, problem);
+        return http.accept(socket, problem, alpn);
       }
       if (problem !== undefined) reject(problem);
       return link;

@@ -105,6 +105,20 @@ export function beginsTls(bytes: Bytes): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3 && bytes[2]! >= 1 && bytes[2]! <= 4;
 }
 
+/** A fatal alert of SSL 3.0: handshake_failure. */
+export const ssl3Alert: Bytes = Uint8Array.of(0x15, 3, 0, 0, 2, 2, 40);
+
+/**
+ * Whether the first bytes are a hello of SSL 3.0, which HAProxy's `option ssl-hello-chk` sends. Undefined if they are too
+ * few. kvraft's own hello can begin alike, so both lengths must agree.
+ */
+export function beginsSsl3(bytes: Bytes): boolean | undefined {
+  if (bytes[0] !== 0x16 || bytes[1] !== 3 || bytes[2] !== 0) return false;
+  if (bytes.length < 10) return undefined;
+  const lengthAt = (at: number): number => bytes[at]! * 256 + bytes[at + 1]!;
+  return lengthAt(5) === 0x100 && lengthAt(3) === lengthAt(7) + 4 && bytes[9] === 3;
+}
+
 /** Whether the first bytes of a TLS connection hold its whole first record, whose header of 5 bytes ends with the length. */
 export function hasFirstRecord(bytes: Bytes): boolean {
   return bytes.length >= 5 && bytes.length >= 5 + bytes[3]! * 256 + bytes[4]!;

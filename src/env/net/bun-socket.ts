@@ -4,11 +4,13 @@ import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
 import { revocationProblemOf } from "../crypto/presented-chain.ts";
 import {
+  beginsSsl3,
   beginsTls,
   type Certificate,
   type HandshakeFailure,
   hasFirstRecord,
   type NamedContext,
+  ssl3Alert,
   type TlsContext,
   tlsStartBytes,
 } from "../crypto/tls.ts";
@@ -182,7 +184,9 @@ export class BunSocket implements Socket {
     let first = emptyBytes;
     this.#intercept = (bytes) => {
       first = concatBytes([first, bytes]);
-      if (first.length < tlsStartBytes) return;
+      const isSsl3 = beginsSsl3(first);
+      if (first.length < tlsStartBytes || isSsl3 === undefined) return;
+      if (isSsl3) return this.#refuseSsl3();
       if (named !== undefined && beginsTls(first) && !hasFirstRecord(first)) return;
       this.#intercept = undefined;
       if (!beginsTls(first)) return this.onData(first);
@@ -245,6 +249,13 @@ export class BunSocket implements Socket {
       this.onHandshake(false, error);
     }
     this.#isInside = false;
+  }
+
+  /** A health check takes the alert as a sign of life, and then closes the connection. So nothing is logged. */
+  #refuseSsl3(): void {
+    this.#intercept = () => {};
+    this.write(ssl3Alert);
+    this.shutdown();
   }
 
   #dropWaiting(): void {

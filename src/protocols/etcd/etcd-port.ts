@@ -3,11 +3,12 @@ import { pollUntil } from "../../env/tasks/waits.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import type { HttpError } from "../http1/http-error.ts";
-import { HttpListener } from "../http1/http-listener.ts";
+import { HttpListener, type Responder } from "../http1/http-listener.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import type { HttpResponse } from "../http1/response.ts";
 import type { SocketStream } from "../http1/socket-stream.ts";
 import { Calls } from "./calls.ts";
+import { holdUnlessPlain } from "./transport/held-connection.ts";
 import { Http2Connection } from "./transport/http2-connection.ts";
 import type { PlainRequest } from "./transport/plain-request.ts";
 import { answerPlain } from "./transport/plain-routes.ts";
@@ -59,13 +60,11 @@ export class EtcdPort {
       ledger: services.ledger,
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},
-      serveHttp2: (stream, refusal) => this.#serve(stream, refusal),
+      serveHttp2: (stream, refusal, responseOf) => this.#serve(stream, refusal, responseOf),
       acceptNative: settings.nativeClients
         ? (socket, problem) => services.acceptRemote(socket, problem)
         : undefined,
-      // Prefer HTTP/1.1 until the member is ready: health probes offer both protocols, and HTTP/2 connections wait until
-      // then.
-      protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),
+      protocols: () => this.alpn,
       log,
     });
   }
@@ -74,14 +73,26 @@ export class EtcdPort {
     return this.#calls.readiness;
   }
 
+  /**
+   * The protocols of a TLS handshake, the preferred one first. A proxy offers both, and sends gRPC over the chosen one. But
+   * until the member is ready, a probe that waits for the settings of HTTP/2 would hang.
+   */
+  get alpn(): readonly string[] {
+    return this.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"];
+  }
+
   answerOnMainPort(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
     this.#calls.mainPortClients.add(exchange.socket);
     return answerPlain(this.#calls, plainRequestOf(head, exchange));
   }
 
-  serveOnMainPort(stream: SocketStream, refusal: HttpError | undefined): Promise<void> {
+  serveOnMainPort(
+    stream: SocketStream,
+    refusal: HttpError | undefined,
+    responseOf: Responder,
+  ): Promise<void> {
     this.#calls.mainPortClients.add(stream.socket);
-    return this.#serve(stream, refusal);
+    return this.#serve(stream, refusal, responseOf);
   }
 
   /** Sends the clients to other members, and finishes their calls. The member must still be running. */
@@ -91,15 +102,15 @@ export class EtcdPort {
     this.#listener?.stopAccepting();
     this.#goAway();
     this.#calls.stop();
-    const isOpen = ({ session }: Http2Connection): boolean =>
-      clock.monotonicMs() - startMs < goAwayMsMax || session.streamCount > 0;
+    const isOpen = ({ hasShortStreams }: Http2Connection): boolean =>
+      clock.monotonicMs() - startMs < goAwayMsMax || hasShortStreams;
     const isDrained = (): boolean => this.#calls.count === 0 && !this.#connections.values().some(isOpen);
     await pollUntil(clock, isDrained, drainCheckMs, drainMsMax);
   }
 
   async close(): Promise<void> {
     this.#calls.stop();
-    for (const connection of this.#connections) connection.close();
+    for (const connection of this.#connections) connection.closeAfterExchanges();
     await this.#listener?.close();
   }
 
@@ -107,10 +118,13 @@ export class EtcdPort {
     for (const { session } of this.#connections) session.goAway();
   }
 
-  async #serve(stream: SocketStream, refusal: HttpError | undefined): Promise<void> {
+  async #serve(stream: SocketStream, refusal: HttpError | undefined, responseOf: Responder): Promise<void> {
     if (refusal !== undefined) return this.#refused.tell(stream, refusal);
-    if (!(await this.#calls.readiness.wait(stream.signal))) return;
-    const connection = new Http2Connection(this.#calls, stream);
+    const { readiness, host } = this.#calls;
+    const ready = readiness.wait(stream.signal);
+    const isPlain = !readiness.isReady && (await holdUnlessPlain(stream, host.env.clock, ready));
+    if (!isPlain && !(await ready)) return;
+    const connection = new Http2Connection(this.#calls, stream, responseOf);
     this.#connections.add(connection);
     await connection.run(this.#calls.turns).finally(() => this.#connections.delete(connection));
   }

@@ -4,8 +4,8 @@ import { reservedConnectionsMax, reserveEvery, streamBytes } from "./http-limits
  * What a connection is used for, in rising order. A "request" is a probe, or has not become a call yet. A "stream" is a call
  * that lasts as long as its client wants, such as a watch.
  */
-const ranks = { idle: 0, request: 1, call: 2, stream: 3 } as const;
-export type ConnectionUse = keyof typeof ranks;
+export const useRanks = { idle: 0, request: 1, call: 2, stream: 3 } as const;
+export type ConnectionUse = keyof typeof useRanks;
 
 /**
  * The connections of a port, by their use. One with a call never gives way to a new one. So calls must leave room for
@@ -66,7 +66,7 @@ export class ConnectionTable<Connection> {
   /** Raises a connection to `use` until `rest` is called. Returns an error text if the port has no capacity for that. */
   use(connection: Connection, use: ConnectionUse): string | undefined {
     const before = this.#uses.get(connection);
-    if (before === undefined || ranks[use] <= ranks[before]) return undefined;
+    if (before === undefined || useRanks[use] <= useRanks[before]) return undefined;
     const problem = use === "request" ? undefined : this.#problemOf(before, use);
     if (problem === undefined) this.#set(connection, use);
     return problem;

@@ -11,13 +11,17 @@ import type { BudgetedPort, PortShare } from "../../rpc/port-share.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
 import { collections } from "../../rpc/wire-limits.ts";
 import { ConnectionTable, type ConnectionUse } from "./connection-table.ts";
-import { Exchange } from "./exchange.ts";
+import type { Exchange } from "./exchange.ts";
 import { HttpError } from "./http-error.ts";
 import { idleMsMax, receiveMsMax, stopMsMax, sweepEveryMs } from "./http-limits.ts";
+import { Http1Exchange } from "./http1-exchange.ts";
 import type { IterationBudget } from "./iteration-budget.ts";
 import type { HttpRequestHead } from "./request-head.ts";
 import type { HttpResponse } from "./response.ts";
 import { ClientGone, SocketStream, type StreamOwner } from "./socket-stream.ts";
+
+/** Reads a request, and returns its response, also for an error. Rejects only with ClientGone. */
+export type Responder = (exchange: Exchange) => Promise<HttpResponse>;
 
 export interface HttpListenerOptions {
   readonly env: Pick<Env, "clock" | "net" | "collect">;
@@ -37,9 +41,13 @@ export interface HttpListenerOptions {
   readonly answered: (status: number) => void;
   /**
    * Serves a connection that chooses HTTP/2, by ALPN or by its preface. If this is absent, the port speaks only HTTP/1.1. If
-   * `refusal` is given, the function must only send that error.
+   * `refusal` is given, the function must only send that error. `responseOf` answers the requests that are not gRPC.
    */
-  readonly serveHttp2?: (stream: SocketStream, refusal: HttpError | undefined) => Promise<void>;
+  readonly serveHttp2?: (
+    stream: SocketStream,
+    refusal: HttpError | undefined,
+    responseOf: Responder,
+  ) => Promise<void>;
   /** Takes a connection of kvraft's own protocol. With `problem`, it must refuse it. */
   readonly acceptNative?: ((socket: Socket, problem?: string) => SocketHandler) | undefined;
   /** The protocols to offer in a TLS handshake, the preferred one first. */
@@ -64,6 +72,7 @@ export class HttpListener implements StreamOwner, BudgetedPort {
   readonly #needsTls = new WeakSet<Socket>();
   /** The clients whose certificate has failed, and who learn the cause in the answer to a request. */
   readonly #rejected = new WeakMap<Socket, string>();
+  readonly #singleUse = new WeakSet<Socket>();
   readonly #streams: ConnectionTable<SocketStream>;
   /** The connections that wait for their next request. */
   readonly #idle = new Set<SocketStream>();
@@ -138,8 +147,12 @@ export class HttpListener implements StreamOwner, BudgetedPort {
     this.#streams.rest(stream);
   }
 
-  /** Serves a socket that another listener has accepted, after its TLS handshake. With `problem`, refuses its requests. */
-  adopt(socket: Socket, problem: string | undefined): SocketHandler {
+  /**
+   * Serves a socket that another listener has accepted, after its TLS handshake. With `problem`, refuses its requests. With
+   * `isSingleUse`, a connection of HTTP/1.1 ends after its first response.
+   */
+  adopt(socket: Socket, problem: string | undefined, isSingleUse: boolean): SocketHandler {
+    if (isSingleUse) this.#singleUse.add(socket);
     if (this.#options.tls !== undefined) this.#needsTls.add(socket);
     if (problem !== undefined) this.#rejected.set(socket, problem);
     const stream = this.#accept(socket, undefined, this.#options);
@@ -211,7 +224,7 @@ export class HttpListener implements StreamOwner, BudgetedPort {
 
   async #serve(stream: SocketStream, { serveHttp2, acceptNative }: OtherProtocols): Promise<void> {
     if (serveHttp2 !== undefined && (await this.#isHttp2(stream)))
-      return serveHttp2(stream, this.#refusalOf(stream.socket));
+      return serveHttp2(stream, this.#refusalOf(stream.socket), (exchange) => this.#responseOf(exchange));
     // A hello begins with its length, in four bytes of which the upper two are 0. No request of HTTP has such bytes.
     if (acceptNative !== undefined && stream.input.view[2] === 0 && stream.input.view[3] === 0) {
       const problem =
@@ -243,27 +256,35 @@ export class HttpListener implements StreamOwner, BudgetedPort {
 
   /** Answers one request. Returns whether another one may follow. */
   async #exchange(stream: SocketStream): Promise<boolean> {
-    using exchange = new Exchange(stream, this.clock, this.#options.turns);
-    const response = await this.#responseOf(exchange);
-    this.#options.answered(response.status);
-    await exchange.respond(response);
+    using exchange = new Http1Exchange(
+      stream,
+      this.clock,
+      this.#options.turns,
+      this.#singleUse.has(stream.socket),
+    );
+    await exchange.respond(await this.#responseOf(exchange));
     return !exchange.isLast && !this.#isClosing;
   }
 
   async #responseOf(exchange: Exchange): Promise<HttpResponse> {
+    let response: HttpResponse;
     try {
       const head = await exchange.readHead();
       const refusal = this.#refusalOf(exchange.socket);
       if (refusal !== undefined) throw refusal;
-      return await this.#options.answer(head, exchange);
+      response = await this.#options.answer(head, exchange);
     } catch (error) {
-      if (error instanceof HttpError) return error.response;
       if (error instanceof ClientGone) throw error;
-      // Log the bug and keep the server running. This is safe because the HTTP layer holds no replicated state.
-      this.#logBug(error);
-      return new HttpError(500, "Bug", "kvraft has a bug; the log of the server has the details", "unknown")
-        .response;
+      response = (error instanceof HttpError ? error : this.#bugOf(error)).response;
     }
+    this.#options.answered(response.status);
+    return response;
+  }
+
+  /** Logs a bug, and keeps the server running. This is safe because the HTTP layer holds no replicated state. */
+  #bugOf(error: unknown): HttpError {
+    this.#logBug(error);
+    return new HttpError(500, "Bug", "kvraft has a bug; the log of the server has the details", "unknown");
   }
 
   /** Also checks the certificate again: the CAs or revocation lists may have been reloaded during the handshake. */
@@ -305,6 +326,7 @@ export class HttpListener implements StreamOwner, BudgetedPort {
   #closeOverdue(): void {
     const nowMs = this.clock.monotonicMs();
     for (const stream of this.#streams) {
+      stream.onSweep?.(nowMs);
       if (stream.deadlineMs > nowMs) continue;
       if (this.#idle.has(stream)) stream.ended();
       else stream.terminate();

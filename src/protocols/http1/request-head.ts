@@ -21,6 +21,9 @@ export interface HttpRequestHead {
    * that of the target, if the target has one.
    */
   readonly headers: ReadonlyMap<string, string>;
+}
+
+export interface Http1RequestHead extends HttpRequestHead {
   readonly bodyBytes: number | "chunked";
   /** Whether the client speaks HTTP/1.0, which has no chunked encoding. */
   readonly isOld: boolean;
@@ -29,18 +32,20 @@ export interface HttpRequestHead {
 }
 
 const requestLine = /^([A-Z][A-Z_-]{0,19}) ([!-~\x80-\xff]+) HTTP\/1\.(\d)$/;
+const methodName = /^[A-Z][A-Z_-]{0,19}$/;
+const targetText = /^[!-~\x80-\xff]+$/;
 const hostAndPort = /^(\[[\w:.%~-]+\]|[\w.~%!$&'()*+,;=-]*)(:\d*)?$/;
 const headerLine = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
 const singleHeaders = ["host", "authorization", "content-length", "transfer-encoding"];
 
 /** Parses the request line and headers. `text` excludes the final CRLF CRLF. Throws an HttpError if it is malformed. */
-export function parseRequestHead(text: string): HttpRequestHead {
+export function parseRequestHead(text: string): Http1RequestHead {
   // Skip a leading empty line, which some clients send after the body of their previous request.
   const [first = "", ...lines] = text.replace(/^\r\n/, "").split("\r\n", headersMax + 2);
   const [, method, given = "", minor] = requestLine.exec(first) ?? [];
   const [, host, rest = ""] = /^https?:\/\/([^/?]+)\/?(.*)$/i.exec(given) ?? [];
   const target = host === undefined ? given : `/${rest}`;
-  if (method === undefined || !(target.startsWith("/") || (target === "*" && method === "OPTIONS")))
+  if (method === undefined || !isTarget(method, target))
     throw badRequest(`found ${quoted(first)}, wanted a line such as "GET /version HTTP/1.1"`);
   const headers = parseHeaders(lines);
   const isOld = minor === "0";
@@ -51,19 +56,41 @@ export function parseRequestHead(text: string): HttpRequestHead {
       "the host in the URL or in the header Host is not a name or an address with an optional port",
     );
   if (host !== undefined) headers.set("host", host);
-  // Refuse compressed or partial bodies, which would otherwise be stored as if they were the plain, complete value.
-  if (!/^(identity)?$/i.test(headers.get("content-encoding") ?? "") || headers.has("content-range"))
-    throw badRequest("Content-Encoding and Content-Range are not supported; send the whole body as it is");
-  const mark = target.includes("?") ? target.indexOf("?") : target.length;
+  const { path, query } = headOf(method, target, headers);
   return {
     method,
-    path: target.slice(0, mark),
-    query: target.slice(mark + 1),
+    path,
+    query,
     headers,
     bodyBytes: bodyBytesOf(headers, isOld),
     isOld,
     isLast: isOld || /\bclose\b/i.test(headers.get("connection") ?? ""),
   };
+}
+
+/** Returns the head of a request of HTTP/2, and adds `host` to its headers. Throws an HttpError if it is malformed. */
+export function http2HeadOf(headers: Map<string, string>): HttpRequestHead {
+  const [method, target, authority] = [
+    headers.get(":method")!,
+    headers.get(":path")!,
+    headers.get(":authority"),
+  ];
+  if (!methodName.test(method) || !targetText.test(target) || !isTarget(method, target))
+    throw badRequest(`found ${quoted(`${method} ${target}`)}, wanted a request such as "GET /version"`);
+  if (authority !== undefined) headers.set("host", authority);
+  return headOf(method, target, headers);
+}
+
+function isTarget(method: string, target: string): boolean {
+  return target.startsWith("/") || (target === "*" && method === "OPTIONS");
+}
+
+function headOf(method: string, target: string, headers: ReadonlyMap<string, string>): HttpRequestHead {
+  // Refuse compressed or partial bodies, which would otherwise be stored as if they were the plain, complete value.
+  if (!/^(identity)?$/i.test(headers.get("content-encoding") ?? "") || headers.has("content-range"))
+    throw badRequest("Content-Encoding and Content-Range are not supported; send the whole body as it is");
+  const mark = target.includes("?") ? target.indexOf("?") : target.length;
+  return { method, path: target.slice(0, mark), query: target.slice(mark + 1), headers };
 }
 
 /** Parses the lines of a head, or the trailers after the last chunk of a body. Throws an HttpError. */

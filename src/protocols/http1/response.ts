@@ -51,12 +51,16 @@ export const reasonPhrases: Readonly<Record<number, string>> = {
 };
 
 /** Default headers that stop a browser from caching a response, executing it, or exposing it to another site. */
-const safeDefaults = Object.entries({
+export const safeHeaders: HeaderFields = {
   "Cache-Control": "no-store",
   "X-Content-Type-Options": "nosniff",
   "Content-Security-Policy": "default-src 'none'; sandbox",
   "Cross-Origin-Resource-Policy": "same-origin",
-}).map(([name, value]) => ({ name, line: `${name}: ${value}\r\n` }));
+};
+const safeDefaults = Object.entries(safeHeaders).map(([name, value]) => ({
+  name,
+  line: `${name}: ${value}\r\n`,
+}));
 
 /** The header Date of the last response. It changes once a second, and formatting it costs more than all other headers. */
 let lastDate = { second: Number.NaN, line: "" };

@@ -37,6 +37,8 @@ export class SocketStream implements SocketHandler, Holder {
   problem: string | undefined;
   /** Called when the socket has taken bytes. */
   onSent: (() => void) | undefined;
+  /** Called every second, to enforce the deadlines of HTTP/2's streams. */
+  onSweep: ((nowMs: number) => void) | undefined;
   /** Gets bytes before `input` does, while `more` waits without a deadline. Returns how many it has taken. */
   onData: ((bytes: Bytes, nowMs: number) => number) | undefined;
   readonly #owner: StreamOwner;

@@ -34,9 +34,9 @@ export const errorCode = {
   streamClosed: 5,
   frameSize: 6,
   refusedStream: 7,
+  cancel: 8,
   compression: 9,
   enhanceYourCalm: 11,
-  http11Required: 13,
 } as const;
 
 export const http2HeaderBytes = 9;

@@ -7,7 +7,7 @@ export interface HeaderField {
   readonly isValid: boolean;
 }
 
-export type RequestHeaders = ReadonlyMap<string, string>;
+export type RequestHeaders = Map<string, string>;
 
 const validName = /^(?::(?:method|scheme|authority|path)|[!-9;-@[-~]+)$/;
 const invalidValue = /[\0\r\n]|^[ \t]|[ \t]$/;
@@ -20,21 +20,35 @@ export function headerField(name: string, value: string): HeaderField {
 }
 
 /**
- * Returns undefined for a malformed request. Of a repeated field the first value counts, as in etcd. Only `tracestate` is
- * joined, as W3C Trace Context demands.
+ * Returns undefined for a malformed request. The values of a repeated field are joined, as in HTTP/1.1. In gRPC the first
+ * value counts, as in etcd, and only `tracestate` is joined, as W3C Trace Context demands.
  */
 export function requestHeadersOf(fields: readonly HeaderField[]): RequestHeaders | undefined {
   const headers = new Map<string, string>();
   let hasRegular = false;
-  for (const { name, value, isValid } of fields) {
+  let repeated: HeaderField[] | undefined;
+  for (const field of fields) {
+    const { name, value, isValid } = field;
     const isRepeated = headers.has(name);
     if (!isValid || (isPseudo(name) && (hasRegular || isRepeated))) return undefined;
     if (name === "content-length" && (isRepeated || !/^\d{1,15}$/.test(value))) return undefined;
     hasRegular = !isPseudo(name);
     if (!isRepeated) headers.set(name, value);
-    else if (name === "tracestate") headers.set(name, `${headers.get(name)},${value}`);
+    else {
+      repeated ??= [];
+      repeated.push(field);
+    }
+  }
+  if (repeated !== undefined) {
+    const joinsAll = !isGrpc(headers);
+    for (const { name, value } of repeated)
+      if (joinsAll || name === "tracestate") headers.set(name, `${headers.get(name)},${value}`);
   }
   return headers.get(":method") && headers.get(":scheme") && headers.get(":path") ? headers : undefined;
+}
+
+export function isGrpc(headers: RequestHeaders): boolean {
+  return headers.get("content-type")?.startsWith("application/grpc") === true;
 }
 
 export function areValidTrailers(fields: readonly HeaderField[]): boolean {

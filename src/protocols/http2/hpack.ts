@@ -23,23 +23,51 @@ const staticTable: readonly HeaderField[] = `:authority :method=GET :method=POST
   .map((entry) => entry.split("="))
   .map(([name, value = ""]) => headerField(name!, value.replace(",", ", ")));
 
-/** Uses no dynamic table. So one block serves all connections, in any order. */
+/** How each name begins a field, and the field of the static table with that name. Names never come from a request. */
+const encodedNames = new Map<string, { readonly start: Bytes; readonly index: number }>();
+const encoded = new ByteWriter();
+
+/** Uses no dynamic table. So one block serves all connections, in any order, and blocks can be joined. */
 export function encodeHeaders(headers: Readonly<Record<string, string | number>>): Bytes {
-  const output = new ByteWriter();
-  for (const [givenName, givenValue] of Object.entries(headers)) {
-    const [name, value] = [givenName.toLowerCase(), String(givenValue).trim()];
-    const nameIndex = staticTable.findIndex((field) => field.name === name) + 1;
-    if (staticTable[nameIndex - 1]?.value === value) {
-      output.u8(0x80 | nameIndex);
-      continue;
-    }
-    writeInteger(output, 0x0f, nameIndex);
-    for (const text of (nameIndex === 0 ? [name, value] : [value]).map(toUtf8)) {
-      writeInteger(output, 0x7f, text.length);
-      output.raw(text);
+  encoded.clear();
+  writeHeaderFields(encoded, headers);
+  return encoded.copy();
+}
+
+export function writeHeaderFields(
+  output: ByteWriter,
+  headers: Readonly<Record<string, string | number>>,
+): void {
+  for (const name in headers) {
+    const { start, index } = encodedNames.getOrInsertComputed(name, encodeName);
+    const value = String(headers[name]).trim();
+    if (index > 0 && staticTable[index - 1]!.value === value) output.u8(0x80 | index);
+    else {
+      output.raw(start);
+      writeString(output, value);
     }
   }
-  return output.copy();
+}
+
+function encodeName(given: string): { start: Bytes; index: number } {
+  const [name, output] = [given.toLowerCase(), new ByteWriter()];
+  const index = staticTable.findIndex((field) => field.name === name) + 1;
+  writeInteger(output, 0x0f, index);
+  if (index === 0) writeString(output, name);
+  return { start: output.copy(), index };
+}
+
+function writeString(output: ByteWriter, text: string): void {
+  const start = output.length;
+  writeInteger(output, 0x7f, text.length);
+  let at = 0;
+  // Copying short ASCII by hand saves an array for each value.
+  while (at < text.length && text.charCodeAt(at) < 0x80) output.u8(text.charCodeAt(at++));
+  if (at === text.length) return;
+  const bytes = toUtf8(text);
+  output.shorten(start);
+  writeInteger(output, 0x7f, bytes.length);
+  output.raw(bytes);
 }
 
 function writeInteger(output: ByteWriter, mask: number, value: number): void {
@@ -49,6 +77,9 @@ function writeInteger(output: ByteWriter, mask: number, value: number): void {
 
 /** Decodes the header blocks of one connection, in their order. */
 export class HpackDecoder {
+  /** The size of the last list, as HTTP/2 counts it. */
+  listBytes = 0;
+  readonly listBytesMax: number;
   /** The newest field is the last. */
   readonly #table = new Queue<HeaderField>();
   #tableBytes = 0;
@@ -56,6 +87,10 @@ export class HpackDecoder {
   #bytes: Bytes = emptyBytes;
   #at = 0;
   #end = 0;
+
+  constructor(listBytesMax = headerListBytesMax) {
+    this.listBytesMax = listBytesMax;
+  }
 
   /** Returns undefined if the list is too large. The table is right in any case. Throws a ConnectionError. */
   decode(bytes: Bytes, start: number, end: number): HeaderField[] | undefined {
@@ -72,10 +107,11 @@ export class HpackDecoder {
     while (this.#at < end) {
       const field = this.#field();
       listBytes += sizeOf(field);
-      if (listBytes <= headerListBytesMax) fields.push(field);
+      if (listBytes <= this.listBytesMax) fields.push(field);
     }
     this.#bytes = emptyBytes;
-    return listBytes <= headerListBytesMax ? fields : undefined;
+    this.listBytes = listBytes;
+    return listBytes <= this.listBytesMax ? fields : undefined;
   }
 
   #field(): HeaderField {

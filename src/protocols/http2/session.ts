@@ -19,6 +19,7 @@ import {
 import {
   areValidTrailers,
   type HeaderField,
+  isGrpc,
   type RequestHeaders,
   requestHeadersOf,
 } from "./header-fields.ts";
@@ -28,7 +29,7 @@ import { Http2Stream, type StreamHandler, streamWindowBytes } from "./stream.ts"
 
 export interface SessionHandler {
   /** Returns undefined after it has reset the stream. */
-  opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined;
+  opened(stream: Http2Stream, headers: RequestHeaders, headerBytes: number): StreamHandler | undefined;
   /** `produce` has something. Call it later, so that the frames of one iteration leave in one write. */
   hasOutput(): void;
 }
@@ -39,7 +40,8 @@ const connectionWindowBytes = 4 * streamWindowBytes;
 /** One call of `receive` reads so many frames, so that a flood of tiny ones cannot block the event loop. */
 const stepFramesMax = 128;
 const blockFramesMax = 64;
-const blockBytesMax = 4 * headerListBytesMax;
+/** A header block may exceed the limit of its list by this much, and still gets status 431. */
+const blockSlackBytes = 3 * headerListBytesMax;
 const goAwayPing = toUtf8("stopping");
 const tooManyHeaders = encodeHeaders({ ":status": 431 });
 
@@ -61,7 +63,7 @@ export class Http2Session {
   readonly #windowBytes: number;
   readonly #multiplexer: Multiplexer;
   readonly #frame = new FrameReader();
-  readonly #hpack = new HpackDecoder();
+  readonly #hpack: HpackDecoder;
   // Limits the rate of stream resets. It is generous, because a client may cancel all its streams at once.
   readonly #resets = new FloodBudget("resets and malformed requests", 2 * streamsMax, 5000);
   readonly #pings = new FloodBudget("pings", 1000, 100);
@@ -76,8 +78,12 @@ export class Http2Session {
   #uncreditedBytes = 0;
   #nowMs = 0;
 
-  /** A stream begins with `windowBytes`, at least the default of HTTP/2. Its first credit gives it the full window. */
-  constructor(handler: SessionHandler, windowBytes = streamWindowBytes) {
+  /**
+   * A stream begins with `windowBytes`, at least the default of HTTP/2. Its first credit gives it the full window.
+   * `headerBytesMax` limits the headers of requests that are not gRPC.
+   */
+  constructor(handler: SessionHandler, windowBytes = streamWindowBytes, headerBytesMax = headerListBytesMax) {
+    this.#hpack = new HpackDecoder(headerBytesMax);
     this.#windowBytes = windowBytes;
     this.#handler = handler;
     this.#multiplexer = new Multiplexer(() => handler.hasOutput());
@@ -86,7 +92,7 @@ export class Http2Session {
     for (const [id, value] of [
       [settingId.maxConcurrentStreams, streamsMax],
       [settingId.initialWindowSize, windowBytes],
-      [settingId.maxHeaderListSize, headerListBytesMax],
+      [settingId.maxHeaderListSize, headerBytesMax],
     ] as const) {
       output.u8(0);
       output.u8(id);
@@ -102,6 +108,11 @@ export class Http2Session {
   /** The unsent bytes that flow control does not limit. The caller stops reading while they are many. */
   get controlBytes(): number {
     return this.#multiplexer.controlBytes;
+  }
+
+  /** The size of a header block that has arrived in part. */
+  get blockBytes(): number {
+    return this.#block?.bytes ?? 0;
   }
 
   get streams(): Iterable<Http2Stream> {
@@ -234,7 +245,7 @@ export class Http2Session {
     block.bytes += frame.length;
     if (
       block.pieces.push(copyBetween(frame.bytes, frame.start, frame.end)) > blockFramesMax ||
-      block.bytes > blockBytesMax
+      block.bytes > this.#hpack.listBytesMax + blockSlackBytes
     )
       throw new ConnectionError(errorCode.enhanceYourCalm, "a header block has too many frames or bytes");
     if (!frame.has(frameFlag.endHeaders)) return;
@@ -266,8 +277,10 @@ export class Http2Session {
       this.#windowBytes,
     );
     this.#multiplexer.streams.set(id, stream);
-    if (headers === undefined) stream.end(tooManyHeaders);
-    else stream.handler = this.#handler.opened(stream, headers);
+    const { listBytes } = this.#hpack;
+    if (headers === undefined || (listBytes > headerListBytesMax && isGrpc(headers)))
+      stream.end(tooManyHeaders);
+    else stream.handler = this.#handler.opened(stream, headers, listBytes);
     if (stream.isClosed) stream.close();
     else if (isLast) this.#refuse(id, stream.receive(emptyBytes, 0, true));
   }

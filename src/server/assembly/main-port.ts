@@ -11,6 +11,7 @@ import type { HttpPortHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 import { portHostOf } from "./port-host-of.ts";
 
+const grpcPaths = /^\/(etcdserverpb|v3lockpb|v3electionpb|grpc\.health\.v1)\./;
 const etcdPaths = /^\/(v3(beta)?\/|health$)/;
 
 /** An open server without the setting `http` has the guards of an HTTP port on loopback. */
@@ -24,6 +25,12 @@ function httpSettingsOf({
 }: ServerConfig): HttpSettings | undefined {
   if (http !== undefined || secure) return http;
   return { listen: listen ?? servers[me]!, hosts: [], allowWrites: false, connections: limits.connections };
+}
+
+/** A proxy has sent gRPC over HTTP/1.1. gRPC reads status 503 as Unavailable, and tries again. */
+function grpcNeedsHttp2(): HttpError {
+  const text = "gRPC needs HTTP/2; this member is not ready, or a proxy does not offer it h2";
+  return new HttpError(503, "ErrWrongLeader", text, "not-done");
 }
 
 function httpIsOff(): HttpError {
@@ -49,6 +56,7 @@ export function extendMainPort(
     ? new HttpApi(new ServerHost({ ...host, build }, "main"), turns)
     : undefined;
   const answer: HttpListenerOptions["answer"] = (head, exchange) => {
+    if (etcd !== undefined && grpcPaths.test(head.path)) throw grpcNeedsHttp2();
     if (http !== undefined && (etcd === undefined || !etcdPaths.test(head.path)))
       return http.answer(head, exchange);
     if (head.path.startsWith("/v1/")) throw httpIsOff();
@@ -68,13 +76,14 @@ export function extendMainPort(
     ledger: services.ledger,
     answer,
     answered: (status) => monitor.portAnswered("http", status),
-    ...(etcd && { serveHttp2: (stream, refusal) => etcd.serveOnMainPort(stream, refusal) }),
+    ...(etcd && { serveHttp2: (...given) => etcd.serveOnMainPort(...given) }),
   });
   monitor.portOpened("main", listener);
-  // gRPC offers only h2, so all other clients get HTTP/1.1.
   server.acceptHttp({
-    alpn: etcd === undefined ? ["http/1.1"] : ["http/1.1", "h2"],
-    accept: (socket, problem) => listener.adopt(socket, problem),
+    alpn: () => etcd?.alpn ?? ["http/1.1"],
+    // A proxy would keep a connection that got HTTP/1.1 only because the member was not ready, and send gRPC over it.
+    accept: (socket, problem, alpn) =>
+      listener.adopt(socket, problem, socket.protocol === "http/1.1" && alpn[1] === "h2"),
   });
   server.closeAtStop(
     () => {

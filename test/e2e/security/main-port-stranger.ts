@@ -50,12 +50,19 @@ export function openHttp2(port: number, way: Way) {
 
 /** Resolves with the first bytes of the response's body, or without any when the stream has ended. */
 export function askHttp2(session, headers: Record<string, string>, body?: Uint8Array) {
-  return new Promise<{ status?: number; message?: string; resetCode?: number; data?: Buffer }>((resolve) => {
+  return new Promise<{
+    status?: number;
+    message?: string;
+    resetCode?: number;
+    data?: Buffer;
+    fields?: object;
+  }>((resolve) => {
     if (session.destroyed || session.closed) return resolve({});
     const stream = session.request(headers).on("error", () => {});
     const answer = {};
     const note = (fields) => {
       answer.status ??= fields[":status"];
+      answer.fields ??= fields;
       answer.message = fields["grpc-message"] && decodeURIComponent(fields["grpc-message"]);
     };
     stream.on("response", note).on("trailers", note);
@@ -66,6 +73,20 @@ export function askHttp2(session, headers: Record<string, string>, body?: Uint8A
     stream.on("close", () => resolve({ ...answer, resetCode: stream.rstCode }));
     if (body !== undefined) stream.end(body);
   });
+}
+
+/** Like `askHttp1`, over HTTP/2. The body is only its first frame. */
+export async function askLikeHttp1(port: number, way: Way, line: string, { headers = {}, body = "" } = {}) {
+  using session = openHttp2(port, way);
+  const [method, path] = line.split(" ");
+  const sent = /GET|HEAD|DELETE/.test(method) ? undefined : Buffer.from(body);
+  const {
+    status,
+    fields = {},
+    data = "",
+  } = await askHttp2(session, { ":method": method, ":path": path, ...headers }, sent);
+  const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`);
+  return { status: Number(status), text: `${lines.join("")}\r\n${data}`, body: `${data}` };
 }
 
 export function askGrpc(session, path: string, request: object, headers = {}) {
@@ -105,11 +126,17 @@ function revealedBy(value, name = ""): string[] {
   return !value || value.length === 0 || harmless.test(name) ? [] : [`${name}=${value}`];
 }
 
-async function byHttp1(port: number, way: Way, headers: object, isServing: boolean): Promise<string[]> {
+async function byHttp(
+  askHttp: typeof askHttp1,
+  port: number,
+  way: Way,
+  headers: object,
+  isServing: boolean,
+): Promise<string[]> {
   const found: string[] = [];
   for (const line of httpLines) {
     const path = line.split(" ")[1]!;
-    const { status, text, body } = await askHttp1(port, way, line, { headers });
+    const { status, text, body } = await askHttp(port, way, line, { headers });
     if (/^www-authenticate: basic/im.test(text)) found.push(`${line}: a challenge for Basic`);
     if (/^kvraft-(?!cluster:|time:)/im.test(text)) found.push(`${line}: ${text}`);
     if (!(status < 400) || probe.test(path) || path === "/openapi.json") continue;
@@ -122,7 +149,7 @@ async function byHttp1(port: number, way: Way, headers: object, isServing: boole
   );
   // A member that is not ready lets each of these wait, so they run at once.
   const ask = async ([route, draft]) => {
-    const { status, body } = await askHttp1(port, way, `POST /v3/${route}`, { headers, body: jsonOf(draft) });
+    const { status, body } = await askHttp(port, way, `POST /v3/${route}`, { headers, body: jsonOf(draft) });
     if (/127\.0\.0\.1/.test(body)) found.push(`${route}: ${body}`);
     const { error: _, ...rest } = status === 200 ? JSON.parse(/\{.*\}/.exec(body)![0]) : {};
     found.push(...revealedBy(rest).map((field) => `${route}: ${field}`));
@@ -132,7 +159,7 @@ async function byHttp1(port: number, way: Way, headers: object, isServing: boole
   return found;
 }
 
-async function byHttp2(port: number, way: Way, headers: object): Promise<string[]> {
+async function byGrpc(port: number, way: Way, headers: object): Promise<string[]> {
   const found: string[] = [];
   using session = openHttp2(port, way);
   for (const [path, { input, output }] of methodsByPath)
@@ -141,12 +168,6 @@ async function byHttp2(port: number, way: Way, headers: object): Promise<string[
       if (data)
         found.push(...revealedBy(decode(output, data.subarray(5))).map((field) => `${path}: ${field}`));
     }
-  for (const line of [...httpLines, ...methodsByRoute.keys().map((route) => `POST /v3/${route}`)]) {
-    const [method, path] = line.split(" ");
-    const body = /GET|HEAD|DELETE/.test(method!) ? undefined : Buffer.from("{}");
-    const { status } = await askHttp2(session, { ":method": method!, ":path": path!, ...headers }, body);
-    if (status! < 400) found.push(`${line} by HTTP/2: ${status}`);
-  }
   return found;
 }
 
@@ -160,9 +181,9 @@ export async function whatMainPortTells(port: number, isServing = true): Promise
   const timeout = { "grpc-timeout": "2S" };
   const attempts = ways.flatMap((way) =>
     [timeout, { ...timeout, authorization: `Bearer ${"A".repeat(64)}` }].flatMap((headers) => [
-      byHttp1(port, way, headers, isServing || way !== ways[0]),
-      // Such a server does not answer the preface of HTTP/2.
-      isServing || way !== ways[0] ? byHttp2(port, way, headers) : [],
+      ...[askHttp1, askLikeHttp1].map((ask) => byHttp(ask, port, way, headers, isServing || way !== ways[0])),
+      // Such a server does not answer the preface of gRPC.
+      isServing || way !== ways[0] ? byGrpc(port, way, headers) : [],
     ]),
   );
   return (await Promise.all(attempts)).flat();

@@ -1,5 +1,6 @@
 // Goal: the main port of a secure server speaks three protocols, and gives a machine without credentials nothing.
 import { afterAll, expect, test } from "bun:test";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { keyHolderServerName } from "../../../src/rpc/key-proof.ts";
 import { startKVServer } from "../../../src/server/embedded-server.ts";
@@ -10,9 +11,17 @@ import { until } from "../../support/wait.ts";
 import { makeSecureFiles } from "../cluster-security.ts";
 import { pathOf, textOf } from "../etcd/clients.ts";
 import { asRoot, etcdClientOf, patiently, started } from "./main-port-cluster.ts";
-import { askGrpc, askHttp1, askHttp2, open, openHttp2, whatMainPortTells } from "./main-port-stranger.ts";
+import { askGrpc, askHttp1, askLikeHttp1, open, openHttp2, whatMainPortTells } from "./main-port-stranger.ts";
 
 afterAll(cleanUp);
+
+/** Connects as a proxy does. */
+async function offerBoth(port: number, expected: string) {
+  const socket = open(port, { ALPNProtocols: ["h2", "http/1.1"] });
+  await once(socket, "secureConnect");
+  expect(socket.alpnProtocol).toBe(expected);
+  return socket;
+}
 
 test("each member serves HTTP and etcd's API to a user, and MemberList names the main ports", async () => {
   await using cluster = await started({ nodes: 3 });
@@ -42,12 +51,8 @@ test("each member serves HTTP and etcd's API to a user, and MemberList names the
   expect((await askHttp1(port, {}, "GET /", asRoot)).status).toBe(404);
   expect((await askHttp1(port, {}, "GET /readyz/leader")).body).toBe("ok\n");
 
-  const both = open(port, { ALPNProtocols: ["h2", "http/1.1"] });
-  await new Promise((resolve) => both.on("secureConnect", resolve));
-  expect(both.alpnProtocol).toBe("http/1.1");
-  both.destroy();
-  using session = openHttp2(port, {});
-  expect(await askHttp2(session, { ":path": "/version" })).toMatchObject({ resetCode: 13 });
+  (await offerBoth(port, "h2")).destroy();
+  expect((await askLikeHttp1(port, {}, "GET /v1/kv/a", asRoot)).body).toBe("1");
   expect((await askHttp1(port, "cleartext", "GET /version")).body).toContain("begin the URL with https://");
   expect((await askHttp1(port, { servername: keyHolderServerName }, "GET /version")).text).toBe("");
 
@@ -71,6 +76,10 @@ test("a client without credentials learns nothing: during the formation, afterwa
   await using forming = new Cluster({ key: makeSecureFiles(), nodes: 3 });
   forming.servers[0].start();
   await until("the port is open", () => forming.logOf(0).includes("on the main port"));
+  // A proxy must not keep this connection, because it cannot carry gRPC.
+  const early = await offerBoth(forming.ports[0], "http/1.1");
+  early.write("POST /etcdserverpb.KV/Range HTTP/1.1\r\nHost: a\r\n\r\n");
+  expect((await early.toArray()).join("")).toMatch(/^HTTP\/1.1 503.*Connection: close/s);
   const whileForming = whatMainPortTells(forming.ports[0], false);
 
   await using primary = await started();
@@ -86,6 +95,7 @@ test("a client without credentials learns nothing: during the formation, afterwa
     async () => (await standby.cli(["standby", "promote", "--yes", patiently])).code === 0,
   );
   expect(await whatMainPortTells(primary.ports[0], false)).toEqual([]);
+  expect((await askLikeHttp1(primary.ports[0], {}, "GET /readyz")).status).toBe(503);
   expect(await whileForming).toEqual([]);
 }, 180_000);
 
@@ -103,6 +113,9 @@ test("a missing or revoked client certificate is refused in the client's protoco
       status: 403,
       body: expect.stringContaining("requires a certificate"),
     });
+  // gRPC is told only twenty times.
+  for (let count = 0; count < 22; count++)
+    expect((await askLikeHttp1(port, {}, "GET /v1/kv/secret", asRoot)).status).toBe(403);
   using without = openHttp2(port, {});
   expect((await askGrpc(without, pathOf("AuthStatus"), {})).message).toContain("requires a certificate");
   await using native = cluster.client({ tls: { ca: server.ca } });

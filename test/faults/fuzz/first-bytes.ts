@@ -19,6 +19,7 @@ import { DATA, frame, framed, greeting, HEADERS, requestBlock } from "../../supp
 import { freePorts } from "../../support/processes/ports.ts";
 import { getOf, hello } from "../../support/processes/stranger.ts";
 import { hangMs, until } from "../../support/wait.ts";
+import { requestFrames } from "../../unit/protocols/http/raw-http2.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 import { mutate, randomBytes, splice } from "./mutate.ts";
 
@@ -71,13 +72,19 @@ async function startScene() {
   return { port, errors, bystander, token, stop };
 }
 
-/** Requests for the secret in HTTP/1.1, through etcd's gateway, and in gRPC. */
+/** Requests for the secret in both versions of HTTP, through etcd's gateway, and in gRPC. */
 function requestsWith(token: string): Buffer[] {
   const head = `HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer ${token}\r\n`;
   const body = `{"key":"${btoa("secret")}"}`;
   return [
     Buffer.from(`GET /v1/kv/secret ${head}\r\n`),
     Buffer.from(`POST /v3/kv/range ${head}Content-Length: ${body.length}\r\n\r\n${body}`),
+    Buffer.concat([greeting, requestFrames(1, "GET /v1/kv/secret", { Authorization: `Bearer ${token}` })]),
+    Buffer.concat([
+      greeting,
+      requestFrames(1, "POST /v3/kv/range", { Authorization: `Bearer ${token}` }, false),
+      frame(DATA, 1, 1, Buffer.from(body)),
+    ]),
     Buffer.concat([
       greeting,
       frame(HEADERS, 4, 1, requestBlock("/etcdserverpb.KV/Range", { token })),

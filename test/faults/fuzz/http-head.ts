@@ -5,7 +5,7 @@ import { parseParameters } from "../../../src/protocols/http/api/parameters.ts";
 import { findRoute } from "../../../src/protocols/http/api/routes.ts";
 import { parseAuthorization } from "../../../src/protocols/http/authorization.ts";
 import { HttpError } from "../../../src/protocols/http1/http-error.ts";
-import { parseRequestHead } from "../../../src/protocols/http1/request-head.ts";
+import { http2HeadOf, parseRequestHead } from "../../../src/protocols/http1/request-head.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 import { randomOrMutated } from "./mutate.ts";
 
@@ -21,6 +21,25 @@ const headers = [
   "Authorization: Bearer a.b",
 ];
 
+function asHttp1(text: string) {
+  const head = parseRequestHead(text);
+  ensure(!/\r(?!\n)|(?<!\r)\n/.test(text), "each line of a head ends with CR LF");
+  const framings = text.match(/^\s*(content-length|transfer-encoding)\s*:/gim) ?? [];
+  ensure(framings.length <= 1, "a head says only once where its body ends");
+  return head;
+}
+
+function asHttp2(text: string) {
+  const [first, ...others] = text.split("\r\n");
+  const [method, path = ""] = first.replace(" HTTP/1.1", "").split(/ (.*)/s);
+  const fields = others
+    .map((line) => line.split(": "))
+    .map(([name, value = ""]) => [name.toLowerCase(), value]);
+  const head = http2HeadOf(new Map([...fields, [":method", method], [":path", path]]));
+  ensure(!/[\0- ]/.test(head.path + head.query), "a URL has no blank and no control character");
+  return head;
+}
+
 export const httpHeadTarget: FuzzTarget = {
   name: "http",
   run(prng, note) {
@@ -29,10 +48,7 @@ export const httpHeadTarget: FuzzTarget = {
     note(bytes);
     const text = Buffer.from(bytes).toString("latin1");
     try {
-      const head = parseRequestHead(text);
-      ensure(!/\r(?!\n)|(?<!\r)\n/.test(text), "each line of a head ends with CR LF");
-      const framings = text.match(/^\s*(content-length|transfer-encoding)\s*:/gim) ?? [];
-      ensure(framings.length <= 1, "a head says only once where its body ends");
+      const head = prng.chance(1, 3) ? asHttp2(text) : asHttp1(text);
       const { route, ofPath } = findRoute(head);
       parseParameters(ofPath, head.query, route.query ?? []);
       parseAuthorization(head.headers.get("authorization") ?? "");

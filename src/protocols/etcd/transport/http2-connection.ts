@@ -1,21 +1,23 @@
+import type { Clock } from "../../../env/clock.ts";
+import type { Socket } from "../../../env/net/net.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import { ByteWriter } from "../../../lib/codec.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
-import type { ConnectionUse } from "../../http1/connection-table.ts";
-import { receiveMsMax } from "../../http1/http-limits.ts";
+import { type ConnectionUse, useRanks } from "../../http1/connection-table.ts";
+import { headBytesMax, outageMsMax, receiveMsMax } from "../../http1/http-limits.ts";
+import type { Responder } from "../../http1/http-listener.ts";
 import type { IterationBudget } from "../../http1/iteration-budget.ts";
 import type { SocketStream } from "../../http1/socket-stream.ts";
 import { errorCode } from "../../http2/frames.ts";
-import type { RequestHeaders } from "../../http2/header-fields.ts";
+import { isGrpc, type RequestHeaders } from "../../http2/header-fields.ts";
 import { Http2Session, type SessionHandler } from "../../http2/session.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
 import type { Calls } from "../calls.ts";
 import { Uploads } from "../input-budget.ts";
-import type { ClientIdentity } from "../logins.ts";
 import { type Consumer, tightConsumerBytes } from "../output-budget.ts";
 import { type GrpcConnection, GrpcStream } from "./grpc-stream.ts";
-import { PlainStream } from "./plain-stream.ts";
+import { type ExchangeOwner, Http2Exchange } from "./http2-exchange.ts";
 
 const writeBytesMax = 256 * 1024;
 /** A connection gets so many writes in one iteration of the event loop. */
@@ -26,9 +28,10 @@ const controlBytesMax = 64 * 1024;
 const output = new ByteWriter();
 
 /** Connects a socket, its HTTP/2 session and its calls. It counts their memory, and holds them back for a slow client. */
-export class Http2Connection implements SessionHandler, GrpcConnection, Consumer {
+export class Http2Connection implements SessionHandler, GrpcConnection, ExchangeOwner, Consumer {
   readonly calls: Calls;
-  readonly client: ClientIdentity;
+  readonly client: Socket;
+  readonly clock: Clock;
   readonly remote: string;
   readonly session: Http2Session;
   readonly memory: Reservation;
@@ -36,6 +39,15 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   readonly streamMemory: Reservation;
   isOpen = true;
   readonly #socket: SocketStream;
+  readonly #responseOf: Responder;
+  readonly #blockMemory: Reservation;
+  /** How many open exchanges have each use. */
+  readonly #exchangeUses: Record<ConnectionUse, number> = { idle: 0, request: 0, call: 0, stream: 0 };
+  /** The highest use of a gRPC call since the connection was last idle. */
+  #grpcUse: ConnectionUse = "idle";
+  #closesAfterExchanges = false;
+  /** Since when the connection has no stream, and a client that does not take the last bytes. */
+  #unreadSinceMs: number | undefined;
   #uploads: Uploads | undefined;
   #unsentBytes = 0;
   /**
@@ -46,15 +58,24 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   #isWaiting = false;
   #isFlushDue = false;
 
-  constructor(calls: Calls, socket: SocketStream) {
+  constructor(calls: Calls, socket: SocketStream, responseOf: Responder) {
     this.calls = calls;
+    this.clock = calls.host.env.clock;
+    this.#responseOf = responseOf;
+    this.#blockMemory = socket.memory.reserve();
     this.client = socket.socket;
     this.remote = socket.socket.remote;
     this.#socket = socket;
     this.memory = socket.memory;
     this.streamMemory = socket.memory.reserve();
-    this.session = new Http2Session(this, calls.inputBudget.windowBytes);
+    this.session = new Http2Session(this, calls.inputBudget.windowBytes, headBytesMax);
     socket.onSent = () => this.hasOutput();
+    socket.onSweep = (nowMs) => this.#checkProgress(nowMs);
+  }
+
+  /** Whether a stream is open that ends by itself, unlike a watch of the HTTP API. */
+  get hasShortStreams(): boolean {
+    return this.session.streamCount > this.#exchangeUses.stream;
   }
 
   get uploads(): Uploads {
@@ -64,11 +85,10 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
 
   /** Feeds the session until the connection ends. May reject with ClientGone. */
   async run(turns: IterationBudget): Promise<void> {
-    const { session, calls } = this;
+    const { session, calls, clock } = this;
     const socket = this.#socket;
-    const { clock } = calls.host.env;
     const greetingMs = clock.monotonicMs() + receiveMsMax;
-    const receive = (): unknown => socket.input.take(session.receive(socket.input.view, clock.monotonicMs()));
+    const receive = (): unknown => socket.input.take(this.#receive(socket.input.view, clock.monotonicMs()));
     socket.onData = (bytes, nowMs) =>
       session.controlBytes < controlBytesMax && turns.mayRun() ? this.#receiveNow(bytes, nowMs) : 0;
     calls.budget.consumers.add(this);
@@ -93,7 +113,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   /** Feeds received bytes to the HTTP/2 session directly, outside of the loop in `run`. An error still ends `run`. */
   #receiveNow(bytes: Bytes, nowMs: number): number {
     try {
-      const taken = this.session.receive(bytes, nowMs);
+      const taken = this.#receive(bytes, nowMs);
       if (this.session.isOver) this.close();
       this.#restIfDone();
       return taken;
@@ -101,6 +121,18 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
       this.#socket.refuse(error as Error);
       return bytes.length;
     }
+  }
+
+  #receive(bytes: Bytes, nowMs: number): number {
+    const taken = this.session.receive(bytes, nowMs);
+    this.#blockMemory.resize(this.session.blockBytes);
+    return taken;
+  }
+
+  /** At a stop, the watches of the HTTP API still send their last event. The listener limits that time. */
+  closeAfterExchanges(): void {
+    this.#closesAfterExchanges = true;
+    if (this.#exchangeCount === 0) this.close();
   }
 
   /** Cancels all calls, and sends GOAWAY. The listener then closes the socket in order. */
@@ -116,12 +148,14 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     this.calls.host.services.member?.db.left(this);
   }
 
-  opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined {
+  opened(stream: Http2Stream, headers: RequestHeaders, headerBytes: number): StreamHandler | undefined {
+    if (!isGrpc(headers)) {
+      const exchange = new Http2Exchange(this, stream, headers, headerBytes);
+      exchange.use("request");
+      void exchange.run(this.#responseOf);
+      return exchange;
+    }
     this.use("request");
-    if (!headers.get("content-type")?.startsWith("application/grpc"))
-      return this.calls.mainPortClients.has(this.client)
-        ? void stream.reset(errorCode.http11Required)
-        : new PlainStream(this, stream, headers);
     if (this.calls.readiness.isReady) return new GrpcStream(this, stream, headers);
     // Refuse the stream while the member is not ready, as during a repair. gRPC retries a refused call elsewhere, even a
     // write.
@@ -129,11 +163,32 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   }
 
   use(use: ConnectionUse): string | undefined {
-    return this.#socket.use(use);
+    const problem = this.#socket.use(use);
+    if (problem === undefined && useRanks[use] > useRanks[this.#grpcUse]) this.#grpcUse = use;
+    return problem;
+  }
+
+  changeUse(before: ConnectionUse, use: ConnectionUse): string | undefined {
+    const problem = use === "idle" ? undefined : this.#socket.use(use);
+    if (problem !== undefined) return problem;
+    const counts = this.#exchangeUses;
+    if (before !== "idle") counts[before]--;
+    if (use !== "idle") counts[use]++;
+    // A client without a login could otherwise keep the place of a call, with one call and then an endless request.
+    else if (counts[before] === 0 && useRanks[before] > useRanks[this.#grpcUse] && counts.stream === 0) {
+      const left = counts.call > 0 ? "call" : "request";
+      this.#socket.rest();
+      this.#socket.use(useRanks[left] > useRanks[this.#grpcUse] ? left : this.#grpcUse);
+    }
+    return undefined;
+  }
+
+  bug(error: unknown): void {
+    this.calls.bug(error);
   }
 
   hasOutput(): void {
-    if (!this.#isFlushDue) this.calls.host.env.clock.soon(this.#flush);
+    if (!this.#isFlushDue) this.clock.soon(this.#flush);
     this.#isFlushDue = true;
   }
 
@@ -185,13 +240,29 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     this.#isFlushDue = false;
     this.#restIfDone();
     if (this.#canWrite) this.hasOutput();
-    else if (this.session.isOver) this.close();
+    else if (this.session.isOver || (this.#closesAfterExchanges && this.#exchangeCount === 0)) this.close();
   };
+
+  get #exchangeCount(): number {
+    const { request, call, stream } = this.#exchangeUses;
+    return request + call + stream;
+  }
+
+  #checkProgress(nowMs: number): void {
+    const { session } = this;
+    if (this.#exchangeCount > 0)
+      for (const { handler } of session.streams)
+        if (handler instanceof Http2Exchange) handler.checkProgress(nowMs);
+    const isUnread = session.streamCount === 0 && this.#socket.unsentBytes > 0;
+    this.#unreadSinceMs = isUnread ? (this.#unreadSinceMs ?? nowMs) : undefined;
+    if (nowMs - (this.#unreadSinceMs ?? nowMs) >= outageMsMax) this.#socket.terminate();
+  }
 
   #restIfDone(): void {
     const { session } = this;
-    if (session.streamCount === 0 && !session.hasOutput && this.#socket.unsentBytes === 0)
-      this.#socket.rest();
+    if (session.streamCount > 0 || session.hasOutput || this.#socket.unsentBytes > 0) return;
+    this.#grpcUse = "idle";
+    this.#socket.rest();
   }
 
   get #canWrite(): boolean {

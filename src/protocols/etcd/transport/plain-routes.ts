@@ -49,7 +49,7 @@ export async function answerPlain(calls: Calls, request: PlainRequest): Promise<
 /** A web page can point its own name at this server. With TLS, the certificate stops that. */
 function isForOwnHost(request: PlainRequest, hosts: readonly string[] | undefined): boolean {
   if (hosts === undefined || request.client.isEncrypted === true) return true;
-  const authority = request.header(":authority") ?? request.header("host") ?? "";
+  const authority = request.header("host") ?? "";
   return hosts.includes(
     authority
       .replace(/:\d*$/, "")

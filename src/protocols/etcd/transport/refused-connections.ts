@@ -5,10 +5,12 @@ import { toUtf8 } from "../../../lib/bytes.ts";
 import { ByteWriter } from "../../../lib/codec.ts";
 import type { HttpError } from "../../http1/http-error.ts";
 import type { SocketStream } from "../../http1/socket-stream.ts";
-import { encodeHeaders } from "../../http2/hpack.ts";
+import { isGrpc, type RequestHeaders } from "../../http2/header-fields.ts";
 import { Http2Session } from "../../http2/session.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
 import { errorBlockOf } from "./grpc-stream.ts";
+import { holdUnlessPlain } from "./held-connection.ts";
+import { responseBlockOf } from "./response-block.ts";
 
 const toldMax = 20;
 /** A host's count of refusals is reset after this many ms without a dial. That is longer than gRPC's longest backoff. */
@@ -23,6 +25,7 @@ const ignoring: StreamHandler = { data: () => {}, ended: () => {}, sent: () => {
 /**
  * Tells clients of HTTP/2 why their connection is refused. The runtime sends no TLS alert, and gRPC shows a text only as the
  * status of a call. Another member might have served that call, so a host that keeps dialling is told only so often.
+ * Other requests are always answered.
  */
 export class RefusedConnections {
   readonly #clock: Clock;
@@ -36,15 +39,13 @@ export class RefusedConnections {
   /** Answers the first requests. The caller then closes the connection. */
   async tell(socket: SocketStream, refusal: HttpError): Promise<void> {
     const seen = this.#note(`${socket.socket.remote.replace(/:\d+$/, "")} ${refusal.message}`);
-    if (seen.told >= toldMax) return;
-    if (seen.told > 0) await sleep(this.#clock, pauseMs);
-    const requests: { readonly stream: Http2Stream; readonly isGrpc: boolean }[] = [];
+    const isPlain =
+      seen.told > 0 && (await holdUnlessPlain(socket, this.#clock, sleep(this.#clock, pauseMs)));
+    if (seen.told >= toldMax && !isPlain) return;
+    const requests: { readonly stream: Http2Stream; readonly headers: RequestHeaders }[] = [];
     const session = new Http2Session({
       opened: (stream, headers) => {
-        requests.push({
-          stream,
-          isGrpc: headers.get("content-type")?.startsWith("application/grpc") === true,
-        });
+        requests.push({ stream, headers });
         return ignoring;
       },
       hasOutput: () => {},
@@ -60,8 +61,8 @@ export class RefusedConnections {
       socket.input.take(session.receive(socket.input.view, this.#clock.monotonicMs()));
       flush();
     }
-    seen.told++;
-    for (const { stream, isGrpc } of requests) answer(stream, isGrpc, refusal);
+    if (requests.every(({ headers }) => isGrpc(headers))) seen.told++;
+    for (const { stream, headers } of requests) answer(stream, headers, refusal, this.#clock.wallMs());
     flush();
     session.close();
     flush();
@@ -78,9 +79,15 @@ export class RefusedConnections {
   }
 }
 
-function answer(stream: Http2Stream, isGrpc: boolean, { message, response }: HttpError): void {
-  if (isGrpc) return stream.end(errorBlockOf(ownError(code.unavailable, message), true));
-  stream.respond(encodeHeaders({ ":status": response.status, ...response.headers }));
-  stream.write(toUtf8(response.body as string));
+function answer(
+  stream: Http2Stream,
+  headers: RequestHeaders,
+  { message, response }: HttpError,
+  nowMs: number,
+): void {
+  if (isGrpc(headers)) return stream.end(errorBlockOf(ownError(code.unavailable, message), true));
+  const body = toUtf8(response.body as string);
+  stream.respond(responseBlockOf(response, body.length, nowMs));
+  if (headers.get(":method") !== "HEAD") stream.write(body);
   stream.end();
 }

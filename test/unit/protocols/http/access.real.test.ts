@@ -160,7 +160,8 @@ describe("with users", () => {
       "live liveCheck login openApi ready readyCheck version whoAmI",
     );
     const refused = await world.ask("PUT /v1/kv/a", { headers: { "Content-Length": "1000" } });
-    expect(refused.header("WWW-Authenticate")).toStartWith("Basic");
+    // The main port never asks a browser for a password.
+    expect(refused.header("WWW-Authenticate")).toStartWith(world.usesHttp2 ? "Bearer" : "Basic");
   });
 
   test("no route keeps an administrator waiting", async () => {

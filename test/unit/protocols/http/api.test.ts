@@ -9,7 +9,7 @@ const client = world.client();
 const json = async (line: string) => (await world.ask(line)).json;
 const putAll = (keys: readonly string[], value = "v") =>
   world.wait(client.batch(keys.map((key) => ({ type: "put", key, value }))));
-afterAll(() => expect(world.httpLog.filter((line) => !line.startsWith("info"))).toEqual([]));
+afterAll(() => expect(world.httpLog.filter((line) => !/^(info|debug)/.test(line))).toEqual([]));
 
 test("a key is created, replaced, read with its metadata, and deleted", async () => {
   const created = await world.ask("PUT /v1/kv/a", { body: "1" });
@@ -236,7 +236,8 @@ test("the metrics count HTTP, in the format that Accept asks for", async () => {
   await world.ask("PUT /v1/kv/metered");
   await world.send("GET /v1/watch").has("progress");
   const { body } = await world.ask("GET /metrics");
-  expect(Number(/^kvraft_http_connections (\d+)$/m.exec(body)![1])).toBeGreaterThanOrEqual(2);
+  const gauge = new RegExp(`^kvraft_${world.usesHttp2 ? "main_port_" : ""}http_connections (\\d+)$`, "m");
+  expect(Number(gauge.exec(body)![1])).toBeGreaterThanOrEqual(2);
   expect(body).toMatch(/^kvraft_http_responses_total\{code="201"\} [1-9]/m);
   expect(body).toMatch(/^kvraft_request_duration_seconds_count\{protocol="http".* [1-9]/m);
   expect(

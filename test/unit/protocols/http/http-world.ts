@@ -1,7 +1,10 @@
 import type { HttpSettings, Limits, ServerConfig } from "../../../../src/config/config.ts";
+import { openEtcdPort } from "../../../../src/server/assembly/etcd-port.ts";
 import { openHttpPort } from "../../../../src/server/assembly/http-port.ts";
+import { extendMainPort } from "../../../../src/server/assembly/main-port.ts";
 import type { MemorySocket } from "../../../support/simulated/memory-net.ts";
 import { type Machine, World } from "../../../support/simulated/world.ts";
+import { Http2Translation } from "./raw-http2.ts";
 
 export interface Asked {
   readonly body?: string;
@@ -12,6 +15,9 @@ export interface Asked {
 
 /** A cluster with HTTP ports, in virtual time. Each character of a request or a response stands for one byte. */
 export class HttpWorld extends World {
+  /** Whether new worlds send their requests over HTTP/2, to the main port. */
+  static usesHttp2 = false;
+  usesHttp2 = HttpWorld.usesHttp2;
   /** What the HTTP ports have logged, as "level line". */
   readonly httpLog: string[] = [];
 
@@ -30,9 +36,18 @@ export class HttpWorld extends World {
   serve(machine: Machine, settings: Partial<HttpSettings> = {}, more: Partial<ServerConfig> = {}): void {
     const listen = { host: "127.0.0.1", port: 8001 + machine.place };
     const http = { listen, allowWrites: false, hosts: [], connections: 2048, ...settings };
-    const server = machine.start({ ...more, http });
+    const mainPort = {
+      listen: { host: "127.0.0.1", port: machine.address.port },
+      protocols: ["native", "http", "etcd"],
+    };
+    const given = { ...more, http, ...(this.usesHttp2 && mainPort) };
+    const server = machine.start(given);
     const log = (level: string, line: string) => void this.httpLog.push(`${level} ${line}`);
     openHttpPort(server, { ...machine.config, http }, log, { clock: machine.clock!, net: this.net });
+    if (!this.usesHttp2) return;
+    const config = { ...machine.config, ...given };
+    const env = { clock: machine.clock!, net: this.net, random32: () => this.prng.u32() };
+    extendMainPort(server, config, openEtcdPort(server, config, log, env), log, env);
   }
 
   /** Connects, and sends `text` as it is. */
@@ -43,6 +58,9 @@ export class HttpWorld extends World {
   /** Sends a request such as "GET /version", and does not wait. */
   send(line: string, { body = "", headers, at }: Asked = {}): RawHttp {
     const all = { Host: "localhost", Connection: "close", "Content-Length": body.length, ...headers };
+    // The main port has no console.
+    if (this.usesHttp2 && !/^\w+ \/(console\/.*)?$/.test(line))
+      return new RawHttp(this, (at ?? this.follower).address.port, "").overHttp2(line, all, body);
     const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
     return this.connect(`${line} HTTP/1.1\r\n${lines.join("")}\r\n${body}`, at);
   }
@@ -70,6 +88,7 @@ export class RawHttp {
   socket: MemorySocket | undefined;
   readonly #world: World;
   #unsent: Buffer;
+  #http2: Http2Translation | undefined;
 
   constructor(world: World, port: number, text: string) {
     this.#world = world;
@@ -79,7 +98,8 @@ export class RawHttp {
       this.socket?.terminate();
     };
     const data = (bytes: Uint8Array) => {
-      this.received += Buffer.from(bytes).toString("latin1");
+      this.received += this.#http2?.receive(bytes) ?? Buffer.from(bytes).toString("latin1");
+      if (this.#http2?.isEnded) ended();
     };
     world.net.connect(
       "sim",
@@ -91,6 +111,11 @@ export class RawHttp {
       },
       ended,
     );
+  }
+
+  overHttp2(line: string, headers: object, body: string): this {
+    this.#http2 = new Http2Translation(line, headers, body, (bytes) => this.write(bytes.toString("latin1")));
+    return this;
   }
 
   get unsentBytes(): number {
@@ -120,7 +145,7 @@ export class RawHttp {
   }
 
   header(name: string): string | undefined {
-    return new RegExp(`\r\n${name}: (.*)`).exec(this.received)?.[1];
+    return new RegExp(`\r\n${name}: (.*)`, this.#http2 && "i").exec(this.received)?.[1];
   }
 
   write(text: string): void {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type Bytes, toUtf8 } from "../../../../src/lib/bytes.ts";
-import { Exchange } from "../../../../src/protocols/http1/exchange.ts";
+import { Http1Exchange } from "../../../../src/protocols/http1/http1-exchange.ts";
 import { IterationBudget } from "../../../../src/protocols/http1/iteration-budget.ts";
 import { SocketStream } from "../../../../src/protocols/http1/socket-stream.ts";
 import { Account } from "../../../../src/rpc/memory/ledger.ts";
@@ -22,7 +22,7 @@ async function exchangeWith(roomBytes: number) {
   };
   const socket = { remote: "client", write, shutdown() {}, terminate() {} };
   const stream = new SocketStream(socket, { clock, account, use() {}, rest() {}, gone() {} });
-  const exchange = new Exchange(stream, clock, new IterationBudget(clock));
+  const exchange = new Http1Exchange(stream, clock, new IterationBudget(clock));
   stream.data(toUtf8("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
   await exchange.readHead();
   return { exchange, account, offered };
