@@ -53,7 +53,7 @@ await runBenchmark(async () => {
       ["--h1", `-c${connections * streams}`],
     ];
     const times: number[][] = [[], []];
-    for (let round = -1; round < numberOption("ROUNDS", 5); round++)
+    for (let round = -2; round < numberOption("ROUNDS", 5); round++)
       for (const [at, flags] of versions.entries()) {
         let output = "";
         const cpuUs = await cpuUsDuring([cluster.servers[0].pid], async () => {
@@ -61,7 +61,7 @@ await runBenchmark(async () => {
         });
         const count = /(\d+) 2xx, 0 3xx, 0 4xx, 0 5xx/.exec(output)?.[1];
         if (count === undefined) throw new Error(`Requests have failed:\n${output}`);
-        // The first round warms up.
+        // The first rounds warm up.
         if (round >= 0) times[at].push(cpuUs / Number(count));
       }
     rows.push([name, ...times.map(withSpread), ratioWithSpread(times[0], times[1])]);

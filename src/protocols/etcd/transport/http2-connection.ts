@@ -183,6 +183,13 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Exchange
     return undefined;
   }
 
+  sendWhole(write: () => void): void {
+    if (this.#isFlushDue || this.session.streamCount > 1) return write();
+    this.#isFlushDue = true;
+    write();
+    this.#flush();
+  }
+
   bug(error: unknown): void {
     this.calls.bug(error);
   }

@@ -29,6 +29,8 @@ export interface ExchangeOwner {
   readonly streamMemory: Reservation;
   /** Changes what one exchange needs the connection for. Returns an error text if the port has no capacity for that. */
   changeUse(before: ConnectionUse, use: ConnectionUse): string | undefined;
+  /** Runs `write`, which writes a whole response. If no other stream could share the system call, sends that at once. */
+  sendWhole(write: () => void): void;
   bug(error: unknown): void;
 }
 
@@ -91,9 +93,15 @@ export class Http2Exchange implements Exchange, StreamHandler {
       const block = responseBlockOf(response, length, this.#owner.clock.wallMs());
       this.status = response.status;
       if (this.#headers.get(":method") === "HEAD") return stream.end(block);
+      if (typeof body !== "function")
+        return this.#owner.sendWhole(() => {
+          stream.respond(block);
+          this.#queue(body);
+          stream.end();
+          this.#isAnswered = true;
+        });
       stream.respond(block);
-      if (typeof body === "function") await body((bytes) => this.#write(bytes));
-      else this.#queue(body);
+      await body((bytes) => this.#write(bytes));
       this.hold(0);
       stream.end();
     } catch (error) {
