@@ -8,6 +8,7 @@ import { tags } from "@lezer/highlight";
 import { byteOrderMark } from "../byte-text.ts";
 import { exactFiles, exactText } from "./exact-text.ts";
 import type { Format } from "./formats.ts";
+import { mixedLineEnds } from "./mixed-line-ends.ts";
 
 const languages = { JSON: json(), YAML: yaml() };
 
@@ -51,6 +52,8 @@ export class CodeEditor {
 
   constructor(host: HTMLElement, text: string, { changed, refused }: Listener) {
     this.#mark = text[0] === byteOrderMark && text[1] !== byteOrderMark ? byteOrderMark : "";
+    // CodeMirror's own line breaks then stand for CRLF. Any other text may get both kinds, from the clipboard or a file.
+    const isCrlf = text.includes("\r\n") && !/(?<!\r)\n/.test(text);
     // In a shadow root, CodeMirror builds its style sheet by script. The Content-Security-Policy refuses a style element.
     const root = host.attachShadow({ mode: "open" });
     this.#view = new EditorView({
@@ -65,13 +68,16 @@ export class CodeEditor {
         highlightSpecialChars({ render: markOf }),
         history(),
         bracketMatching(),
+        isCrlf ? [] : mixedLineEnds,
         exactText,
         exactFiles(refused),
         keymap.of(keys),
         EditorView.lineWrapping,
         EditorView.contentAttributes.of({ "aria-label": "Value", tabindex: "0" }),
         EditorView.updateListener.of(
-          ({ docChanged, state }) => docChanged && changed(this.#withMark(state.doc.toString())),
+          ({ docChanged, state }) =>
+            docChanged &&
+            changed(this.#withMark(state.doc.sliceString(0, undefined, isCrlf ? "\r\n" : "\n"))),
         ),
       ],
     });

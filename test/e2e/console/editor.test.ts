@@ -182,6 +182,7 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
         const units = (start ? [...start] : Array.from({ length: prng.int(0, 25) }, random)).map((unit) =>
           unit === "\n" ? prng.pick(lineEnds) : unit,
         );
+        const isCrlf = units.includes("\r\n") && !units.includes("\n");
         const revision = await site.client.put("random", mark + units.join(""));
         await tab.click("Reload");
         await tab.see(`Modifiedrevision ${revision}`, ".facts");
@@ -200,7 +201,8 @@ describe.skipIf(chromiumPath === null)("the editor of the console", () => {
           else if (key === "Backspace" || key === "Delete") units.splice(at, selected || 1);
           else {
             const isLineEnd = (unit: string) => unit.endsWith("\n");
-            const lineEnd = units.slice(at).find(isLineEnd) ?? units.findLast(isLineEnd) ?? "\n";
+            const lineEnd =
+              units.slice(at).find(isLineEnd) ?? units.findLast(isLineEnd) ?? (isCrlf ? "\r\n" : "\n");
             units.splice(at++, selected, key ? lineEnd : typed);
           }
         }
