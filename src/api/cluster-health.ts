@@ -100,10 +100,12 @@ export function judgeMember(
   }: Pick<ClusterHealth, "leader" | "shared"> & Partial<ClusterHealth>,
 ): MemberHealth {
   const isOfOtherTerm = leader !== undefined && Boolean(node.leader) && node.term !== leader.term;
-  // The endpoints may name a member by another address than the leader does, so the address alone cannot tell.
-  const isFormer = !node.reachable && !node.isForeign && hasAllAnswers;
   const isHidden = !node.reachable && !node.isForeign && isOutOfReach;
-  const remedy = isFormer ? formerMemberRemedy : isHidden ? outOfReachRemedy : undefined;
+  const remedy = isUnlisted(node, { hasAllAnswers })
+    ? formerMemberRemedy
+    : isHidden
+      ? outOfReachRemedy
+      : undefined;
   const conditions = [
     ...shownConditions(node).map((condition) =>
       remedy === undefined ? condition : { ...condition, remedy },
@@ -116,6 +118,17 @@ export function judgeMember(
     own: conditions.filter(({ code }) => !shared.some((each) => each.code === code)),
     isHealthy: !conditions.some(isError),
   };
+}
+
+/**
+ * Whether a silent address is no member's, as after a removal. The endpoints may name a member by another address than the
+ * leader does, so that is known only once all members have answered.
+ */
+export function isUnlisted(
+  node: NodeStatus,
+  cluster: { readonly hasAllAnswers?: boolean | undefined },
+): boolean {
+  return !node.reachable && !node.isForeign && cluster.hasAllAnswers === true;
 }
 
 export function isError({ severity }: HealthCondition): boolean {

@@ -14,6 +14,8 @@ export interface PortHost<Settings> {
   readonly settings: Settings;
   readonly env: Pick<Env, "clock" | "net" | "collect" | "random32" | "newName">;
   readonly tls: ReloadableTls | undefined;
+  /** Undefined if the main port has no TLS. The server knows the CA only of a certificate that it has derived. */
+  readonly clientTls: { readonly exportCa: (() => string) | undefined } | undefined;
   readonly dataDir: string;
   /** The setting `etcd.dialect`, which chooses the wording of the advice in error messages. */
   readonly dialect?: Dialect | undefined;

@@ -20,6 +20,7 @@ import { endsAndOptionsOf } from "../open-client.ts";
 import { jsonLine } from "../output/output.ts";
 import { keepOutputPrivate } from "../output/secret-output.ts";
 import type { Target } from "../target.ts";
+import { urlOfMembers } from "../user/user-url.ts";
 import { clientOptionsOf, withClient } from "../with-client.ts";
 import { openBrowser } from "./open-browser.ts";
 
@@ -85,6 +86,7 @@ async function hostOf(
     build: buildOfProgram(),
     log: (_, line) => context.stderr.write(`kvraft: ${line}\n`),
     keySeparators: status?.keySeparators ?? defaultKeySeparators,
+    clusterUrl: () => urlOfMembers(target, client),
     isToken: (shown) => timingSafeEqual(digestOf(shown), digestOf(token)),
   });
 }

@@ -1,6 +1,8 @@
 import type { RevisionChanges } from "../../client/kv-client.ts";
 import { hasCode } from "../../client/kv-error.ts";
+import { targetAt } from "../../client/reads/moment-target.ts";
 import { presentRevisionOf } from "../../client/reads/present-revision.ts";
+import type { GivenMoment } from "../../config/moment.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { jsonField, originJson, versionJson } from "../../protocols/json/records.ts";
 import { eventKinds } from "../../wire/history/event.ts";
@@ -16,11 +18,11 @@ import {
   revisionFlag,
 } from "../kv/range-flags.ts";
 import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
+import { momentFlag } from "../moment-flag.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
 import { jsonText } from "../output/output.ts";
 import { showElapsed } from "../output/progress-line.ts";
-import { type GivenMoment, momentFlag, targetAt } from "../time/moment.ts";
 import { withBriefClient } from "../with-client.ts";
 import { byAuthorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
 
@@ -108,7 +110,7 @@ async function revisionOf(
   range: { start: Bytes },
   moment: GivenMoment,
 ): Promise<number> {
-  const target = await targetAt(client, moment);
+  const target = await targetAt(client, moment, Date.now);
   try {
     // Read first, even for a time: a linearizable read makes the server catch up, which `revisionBefore` needs.
     const read = await presentRevisionOf(client, { ...range, ...("revision" in target && target) });

@@ -1,3 +1,4 @@
+import { targetAt } from "../../client/reads/moment-target.ts";
 import { presentRevisionOf } from "../../client/reads/present-revision.ts";
 import { authorSteps, planAuthorRollback } from "../../client/writes/author-rollback.ts";
 import {
@@ -8,6 +9,7 @@ import {
   rollbackSteps,
   stepsBetween,
 } from "../../client/writes/rollback.ts";
+import type { GivenMoment } from "../../config/moment.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { rollbackJson } from "../../protocols/json/rollback.ts";
@@ -15,10 +17,10 @@ import type { KeyRange } from "../../wire/key-range.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { CallOf, Client, Context } from "../context.ts";
 import { allFlag, prefixFlag, prefixOrAll, rangeOptions } from "../kv/range-flags.ts";
+import { momentFlag } from "../moment-flag.ts";
 import { tellWarning } from "../output/messages.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "../snapshot/backup-keys.ts";
 import type { WantedBackup } from "../snapshot/with-backup.ts";
-import { type GivenMoment, momentFlag, targetAt } from "../time/moment.ts";
 import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
 import { byAuthorFlag, keyOrPrefixOf } from "./key-or-prefix.ts";
@@ -108,7 +110,7 @@ interface Rolling {
 async function fromHistory(rolling: Rolling, moment: GivenMoment): Promise<number> {
   const { context, call, client, range } = rolling;
   const author = call.flags.get("author")?.toString();
-  const plan = await planRollback(client, rangeOptions(range), await targetAt(client, moment));
+  const plan = await planRollback(client, rangeOptions(range), await targetAt(client, moment, Date.now));
   const isPartial = call.flags.has("partial");
   const ofAuthor =
     author === undefined ? undefined : await planAuthorRollback(client, { ...plan, author, isPartial });

@@ -1,6 +1,6 @@
+import type { TimeOptions } from "../../config/spelled-time.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { TimeOptions } from "../time/spelled-time.ts";
 import type { Exclusion } from "./exclusion.ts";
 
 export const formats = [

@@ -1,6 +1,6 @@
 import { expiresMsMax } from "../../client/arguments/given-lifetime.ts";
+import { spelledTime } from "../../config/spelled-time.ts";
 import { abridged } from "../../lib/text.ts";
-import { spelledTime } from "../time/spelled-time.ts";
 import { damaged, type ReadingOptions } from "./reading.ts";
 
 /** Returns the field `expires` in ms since 1970. The result is the same on every machine, whatever its zone and language. */

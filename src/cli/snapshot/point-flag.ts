@@ -1,6 +1,6 @@
 import { latestPoint, type RestorePoint } from "../../backup/chain/point.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
-import { momentFlag } from "../time/moment.ts";
+import { momentFlag } from "../moment-flag.ts";
 
 export const pointFlag = {
   name: "to",

@@ -1,4 +1,4 @@
-import { judgeCluster, judgeMember, leaderOf } from "../../api/cluster-health.ts";
+import { isUnlisted, judgeCluster, judgeMember, leaderOf } from "../../api/cluster-health.ts";
 import { clusterRoleOf } from "../../api/cluster-role.ts";
 import { ruleFor } from "../../api/conditions.ts";
 import type { HealthCondition } from "../../api/status.ts";
@@ -60,6 +60,7 @@ export const statusCommand = defineCommand({
     "  waiting      is in no cluster yet",
     "  foreign      answers as a member of another cluster",
     "  unreachable  does not answer within 1s or --timeout; the reason is shown",
+    "  unlisted     does not answer, and is no member's address, as after a removal",
     "",
     "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
     "A line tells how far back undo reaches, and which limit of the setting history is nearest to ending that.",
@@ -127,7 +128,8 @@ function statusOf(nodes: readonly NodeStatus[]): number {
  * out of it, so that `kvraft status | grep leader` finds only the leader's row.
  */
 export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): string {
-  const followers = leaderOf(nodes)?.followers ?? [];
+  const cluster = judgeCluster(nodes);
+  const followers = cluster.leader?.followers ?? [];
   // Finds a node in the leader's list of followers. That list gives a node's name and lag even if the node is unreachable.
   const atLeader = ({ nodeId, address }: NodeStatus) =>
     followers.find((each) => (nodeId === undefined ? each.address === address : each.nodeId === nodeId));
@@ -136,7 +138,14 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
     { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
     {
       title: "ROLE",
-      cell: ({ reachable, role, isForeign }) => (reachable ? role : isForeign ? "foreign" : "unreachable"),
+      cell: (node) =>
+        node.reachable
+          ? node.role
+          : node.isForeign
+            ? "foreign"
+            : isUnlisted(node, cluster)
+              ? "unlisted"
+              : "unreachable",
     },
     { title: "TERM", meaning: "the number of the last election", cell: ({ term }) => term },
     { title: "COMMIT", meaning: "the last log entry that a majority has", cell: ({ commit }) => commit },
@@ -162,7 +171,6 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
     ...(nodes.some((node) => delayColumns.some(({ cell }) => cell(node) !== undefined)) ? delayColumns : []),
     { title: "VERSION", mayOverhang: true, cell: ({ version }) => version },
   ];
-  const cluster = judgeCluster(nodes);
   const members = nodes.map((node) => judgeMember(node, cluster));
   // Leave out the conditions about backups, because `backupLines` prints them.
   const isListed = ({ code }: HealthCondition): boolean => ruleFor(code).topic !== "backup";

@@ -1,5 +1,6 @@
 import { formatClientUrl } from "../../client/client-url.ts";
 import { KVError } from "../../client/kv-error.ts";
+import { drawPassword } from "../../client/users/draw-password.ts";
 import { equalBytes, toUtf8 } from "../../lib/bytes.ts";
 import { defineCommand, usageError } from "../args.ts";
 import { exitStatusOfChange } from "../auth/admin-command.ts";
@@ -10,7 +11,7 @@ import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { loadBalancerFlag, loadBalancerOf } from "./load-balancer.ts";
 import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
-import { clusterUrlOf, drawPassword, printUrl } from "./user-url.ts";
+import { clusterUrlOf, printUrl } from "./user-url.ts";
 
 export const userAddCommand = defineCommand({
   name: "user add",

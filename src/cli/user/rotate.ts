@@ -1,4 +1,5 @@
 import { formatClientUrl } from "../../client/client-url.ts";
+import { drawPassword } from "../../client/users/draw-password.ts";
 import { defineCommand, usageError } from "../args.ts";
 import { exitStatusOfChange } from "../auth/admin-command.ts";
 import type { Client, Context } from "../context.ts";
@@ -10,7 +11,7 @@ import { withClient } from "../with-client.ts";
 import { loadBalancerFlag, loadBalancerOf } from "./load-balancer.ts";
 import { userArgument } from "./new-password.ts";
 import { isUnused, olderPasswordText } from "./older-password-lines.ts";
-import { clusterUrlOf, drawPassword, printUrl } from "./user-url.ts";
+import { clusterUrlOf, printUrl } from "./user-url.ts";
 
 export const userRotateCommand = defineCommand({
   name: "user rotate",

@@ -1,5 +1,4 @@
 /** The URL that gives an application its servers, its login and its CAs. */
-import { customAlphabet } from "nanoid";
 import { type Address, parseAddress } from "../../address/address.ts";
 import { tryConnect } from "../../client/client-ends.ts";
 import type { ClientUrl } from "../../client/client-url.ts";
@@ -10,12 +9,6 @@ import { jsonLine } from "../output/output.ts";
 import { keepOutputPrivate } from "../output/secret-output.ts";
 import type { Target } from "../target.ts";
 import { checkCertifiedHost } from "./load-balancer.ts";
-
-/** Returns a password of 142 random bits, which needs no escaping in a URL or a shell. */
-export const drawPassword: () => string = customAlphabet(
-  "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz",
-  24,
-);
 
 /**
  * Returns the cluster's URL without a login, and prepares stdout for a secret. Call it before any change, because it throws
@@ -34,7 +27,7 @@ export async function clusterUrlOf(
   return { ...url, servers: [loadBalancer] };
 }
 
-async function urlOfMembers(target: Target, client: Client): Promise<ClientUrl> {
+export async function urlOfMembers(target: Target, client: Client): Promise<ClientUrl> {
   const { keyHolder, tls, timeoutMs } = target;
   const listed = (await client.members()).members.flatMap(({ address }) => parseAddress(address) ?? []);
   const servers = listed.length > 0 ? listed : target.servers;

@@ -1,6 +1,5 @@
 /** Puts a range of keys back as it was. The command line and the HTTP API share this. */
 
-import { parseDuration } from "../../config/units.ts";
 import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
 import type { Lifetime } from "../../wire/key-record.ts";
 import type { KVClient } from "../kv-client.ts";
@@ -69,14 +68,6 @@ const batchBytesMax = 4 * 1024 * 1024;
 export const readKeysMax = 64;
 /** The estimated memory of a key in such a plan, besides its bytes. */
 export const keyOverheadBytes = 200;
-
-/** Reads a revision, or a duration with a unit. */
-export function parseRollbackTarget(text: string): RollbackTarget | undefined {
-  if (/^[1-9]\d{0,15}$/.test(text))
-    return Number.isSafeInteger(Number(text)) ? { revision: Number(text) } : undefined;
-  const ageMs = text.length > 64 || /\d\s*$/.test(text) ? undefined : parseDuration(text);
-  return ageMs !== undefined && ageMs > 0 ? { ageMs } : undefined;
-}
 
 export async function planRollback(
   client: RollbackClient,
@@ -154,9 +145,12 @@ function actionOf(
   return present === undefined ? "restore" : "revert";
 }
 
-export async function previewSteps(steps: AsyncIterable<RollbackStep>): Promise<RollbackSummary> {
+export async function previewSteps(
+  steps: AsyncIterable<RollbackStep>,
+  listedMax?: number,
+): Promise<RollbackSummary> {
   const summary = emptySummary();
-  for await (const { action, key } of steps) note(summary, action, key);
+  for await (const { action, key } of steps) note(summary, action, key, listedMax);
   return summary;
 }
 
@@ -276,6 +270,11 @@ export function emptySummary(): RollbackSummary {
   return { counts: { restore: 0, revert: 0, delete: 0, skip: 0, conflict: 0 }, samples: [] };
 }
 
-export function note({ counts, samples }: RollbackSummary, action: RollbackStep["action"], key: Bytes): void {
-  if (action !== "keep" && ++counts[action] <= samplesMax) samples.push({ action, key });
+export function note(
+  { counts, samples }: RollbackSummary,
+  action: RollbackStep["action"],
+  key: Bytes,
+  listedMax = samplesMax,
+): void {
+  if (action !== "keep" && ++counts[action] <= listedMax) samples.push({ action, key });
 }

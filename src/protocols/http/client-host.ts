@@ -1,6 +1,7 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import { leaderOf } from "../../api/cluster-health.ts";
 import type { ClientCore } from "../../client/client-core.ts";
+import type { ClientUrl } from "../../client/client-url.ts";
 import { statusThroughMember } from "../../client/cluster/status-through-member.ts";
 import type { KVClient } from "../../client/kv-client.ts";
 import { hasCode } from "../../client/kv-error.ts";
@@ -22,6 +23,7 @@ export interface ClientHostOptions extends Pick<HttpHost, "env" | "build" | "dat
   /** The age of the data in the last answer that `staleClient` has got. */
   readonly ageMs: () => number | undefined;
   readonly keySeparators: string;
+  readonly clusterUrl: () => Promise<ClientUrl>;
   /** Whether a request has shown the token of this run. */
   readonly isToken: (shown: string) => boolean;
 }
@@ -80,6 +82,10 @@ export class ClientHost implements HttpHost {
   async statusOf(): ReturnType<HttpHost["statusOf"]> {
     const nodes = await statusThroughMember(this.#options.core);
     return { self: leaderOf(nodes) ?? nodes.find(({ reachable }) => reachable), nodes };
+  }
+
+  clusterUrlOf(): Promise<ClientUrl> {
+    return this.#options.clusterUrl();
   }
 
   figures(): Promise<object> {

@@ -1,4 +1,5 @@
 import type { NodeStatus } from "../../api/status.ts";
+import type { ClientUrl } from "../../client/client-url.ts";
 import type { KVClient } from "../../client/kv-client.ts";
 import type { Limits } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
@@ -52,6 +53,8 @@ export interface HttpHost extends Pick<HttpPortHost, "build" | "dataDir" | "log"
   accessOf(call: HostCall): Promise<object>;
   /** `self` is the member whose own state counts where only one is shown. */
   statusOf(call: HostCall): Promise<{ readonly self: NodeStatus | undefined; readonly nodes: NodeStatus[] }>;
+  /** The URL with which an application reaches the cluster, without a login. May throw a KvraftError. */
+  clusterUrlOf(call: HostCall): Promise<ClientUrl>;
   /** The answer of `/v1/figures`. */
   figures(): Promise<object>;
   originOf(call: HostCall, key: Bytes, revision: number): Promise<ChangeOrigin>;

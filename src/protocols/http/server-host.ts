@@ -1,8 +1,11 @@
+import { parseAddress } from "../../address/address.ts";
 import { withFindings } from "../../api/delays.ts";
+import type { ClientUrl } from "../../client/client-url.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import type { KVClient } from "../../client/kv-client.ts";
 import { userListOf } from "../../client/users/user-list.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { usersViewOf } from "../../service/access/users-view.ts";
 import { figuresOf } from "../../service/figures.ts";
 import type { HttpPortHost } from "../../service/port-host.ts";
@@ -105,6 +108,17 @@ export class ServerHost implements HttpHost {
       }),
     );
     return { self, nodes: withFindings([self, ...peers]) };
+  }
+
+  async clusterUrlOf({ client }: HostCall): Promise<ClientUrl> {
+    const { clientTls } = this.#port;
+    if (clientTls !== undefined && clientTls.exportCa === undefined)
+      throw new KvraftError(
+        "USAGE",
+        'Cannot make a URL: this server does not know the CA of its certificate; use "kvraft user add --url" with --cacert',
+      );
+    const servers = (await client.members()).members.flatMap(({ address }) => parseAddress(address) ?? []);
+    return { servers, tls: clientTls?.exportCa && { ca: clientTls.exportCa() } };
   }
 
   figures(): Promise<object> {

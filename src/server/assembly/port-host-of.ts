@@ -19,6 +19,7 @@ export function portHostOf(
     monitor,
     address,
     tls: security.tls,
+    clientTls: security.tls && { exportCa: security.exportCa },
     dataDir,
     dialect,
     limits,

@@ -71,6 +71,8 @@ export class ServerSecurity {
   readonly env: Env;
   /** Undefined unless the server is secure. */
   readonly siteTrust: SiteTrust | undefined;
+  /** Returns the CAs by which clients verify this server. Undefined unless they get a certificate that it has derived. */
+  readonly exportCa: (() => string) | undefined;
   readonly #host: string;
   /** The files of the setting `tls`. */
   readonly #givenTls: TlsFiles | undefined;
@@ -133,6 +135,7 @@ export class ServerSecurity {
       },
       ca: () => derived.ca,
     };
+    this.exportCa = derived && tls === undefined ? () => derived.exportCa() : undefined;
     this.tls = this.#givenTls ?? this.#derived?.files;
     this.httpTls = config.http && isLoopbackAddress(config.http.listen) ? this.#givenTls : this.tls;
     this.authenticatesPeers = authenticatesPeers(config);

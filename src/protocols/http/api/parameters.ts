@@ -1,7 +1,6 @@
 /** The API's path and query parameters. One table drives both their validation and their OpenAPI description. */
 
 import { isLeaseId } from "../../../client/arguments/given-lifetime.ts";
-import { parseRollbackTarget } from "../../../client/writes/rollback.ts";
 import { suggest } from "../../../config/suggest.ts";
 import { durationPattern, parseDurationWithUnit } from "../../../config/units.ts";
 import { type Bytes, fromHex, fromUtf8, fromUtf8Strict } from "../../../lib/bytes.ts";
@@ -83,12 +82,8 @@ export const parameters = {
   revision: whole("Reads the database as it was at this revision."),
   from: whole("The first revision whose changes are wanted. Default: the next revision."),
   since: whole("Only the changes after this revision."),
-  to: {
-    description: "A revision, or how long ago, such as 10m.",
-    schema: { type: "string", pattern: `^([1-9][0-9]{0,14}|${durationPattern})$`, examples: ["10m"] },
-    wanted: "a revision, or a duration with a unit, such as 10m",
-    parse: parseRollbackTarget,
-  },
+  to: name("A revision, how long ago, or a time with its zone, as the command rollback takes them.", "10m"),
+  listed: whole("How many keys of each kind a dry run lists. Default: 20.", listRowsMax),
   previewed: whole("The revision of a dry run. A key that has changed since then is a conflict."),
   dryRun: flag("Only shows what would change."),
   partial: flag(

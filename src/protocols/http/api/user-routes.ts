@@ -1,4 +1,6 @@
 import type { Static, TObject } from "@sinclair/typebox";
+import { formatClientUrl } from "../../../client/client-url.ts";
+import { drawPassword } from "../../../client/users/draw-password.ts";
 import { makeRoomForShapes } from "../../../env/shapes.ts";
 import { type Bytes, fromUtf8Strict } from "../../../lib/bytes.ts";
 import { KvraftError } from "../../../lib/error.ts";
@@ -64,11 +66,15 @@ export const userRoutes: readonly Route[] = [
       jsonResponse({ roles: (await client.roles.list()).map((role) => roleJson(role)) }),
   },
   change(
-    { method: "POST", path: "/v1/users", name: "addUser", summary: "Add a user", body: "NewUser" },
-    async (call) => {
-      const { name, password } = await bodyOf(call, schemas.NewUser);
-      await call.client.users.add(name, password ?? null);
+    {
+      method: "POST",
+      path: "/v1/users",
+      name: "addUser",
+      summary: "Add a user. With url, draw its password, and answer with a URL for KVRAFT_URL",
+      body: "NewUser",
+      responses: { 200: "AddedUser" },
     },
+    addUser,
   ),
   change(
     { method: "DELETE", path: "/v1/users/{user}", name: "deleteUser", summary: "Delete a user" },
@@ -152,6 +158,18 @@ export const userRoutes: readonly Route[] = [
   ]),
 ];
 
+async function addUser(call: ApiCall): Promise<{ readonly url: string } | undefined> {
+  const { name: user, password: given, url } = await bodyOf(call, schemas.NewUser);
+  if (!url) return void (await call.client.users.add(user, given ?? null));
+  if (given !== undefined) throw badRequest('"url" draws a password, so it does not go with "password"');
+  const cluster = await call.host.clusterUrlOf(call).catch((error: unknown) => {
+    throw error instanceof KvraftError && error.code === "USAGE" ? badRequest(error.message) : error;
+  });
+  const password = drawPassword();
+  await call.client.users.add(user, password);
+  return { url: formatClientUrl({ ...cluster, login: { user, password } }) };
+}
+
 function ownLoginOfCommand(): HttpError {
   return new HttpError(
     400,
@@ -162,16 +180,19 @@ function ownLoginOfCommand(): HttpError {
 }
 
 /** Makes a route that changes users or roles. The client library's TypeError for invalid input becomes status 400. */
-function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall) => Promise<void>): Route {
+function change(
+  route: Omit<Route, "responses" | "answer"> & Partial<Pick<Route, "responses">>,
+  run: (call: ApiCall) => Promise<unknown>,
+): Route {
   const answer = async (call: ApiCall) => {
-    await run(call).catch((error: unknown) => {
+    const fields = await run(call).catch((error: unknown) => {
       throw error instanceof TypeError ? new HttpError(400, "BadRequest", error.message) : error;
     });
-    return jsonResponse({ ok: true });
+    return jsonResponse(Object.assign({ ok: true }, fields));
   };
   // The fingerprint of a request is a fast hash, which would weaken the slow hash of a password.
   const hasPassword = route.body === "NewUser" || route.body === "Password" || route.body === "OwnPassword";
-  return { ...route, isOneCommand: !hasPassword, responses: { 200: "Done" }, answer };
+  return { responses: { 200: "Done" }, ...route, isOneCommand: !hasPassword, answer };
 }
 
 async function bodyOf<Schema extends TObject>(

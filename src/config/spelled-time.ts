@@ -1,4 +1,4 @@
-import { KvraftError } from "../../lib/error.ts";
+import { KvraftError } from "../lib/error.ts";
 
 export interface TimeOptions {
   readonly timeZone?: string | undefined;
