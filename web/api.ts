@@ -1,6 +1,6 @@
 /** Calls the JSON API. The token travels in a header and never in a cookie, so another site cannot make the browser send it. */
 import { hexOf, unescaped } from "./byte-text.ts";
-import { tabItems } from "./parts/storage.ts";
+import { browserItems, tabItems } from "./parts/storage.ts";
 
 export class ApiError extends Error {
   /** The HTTP status; 0 when no answer came. */
@@ -46,7 +46,10 @@ const tokenItem = "kvraft-token";
 export const needsLink =
   globalThis.document?.getElementById("console")?.dataset["access"]?.includes("needsLink") === true;
 
-export const tokenOfTab = (): string | null => tabItems.getItem(tokenItem);
+/** The token of a link serves all tabs of this origin, and is worthless once the command has ended. A login belongs to its tab. */
+const tokenItems = needsLink ? browserItems : tabItems;
+
+export const tokenOfTab = (): string | null => tokenItems.getItem(tokenItem);
 export const hasToken = (): boolean => tokenOfTab() !== null;
 
 let endOfLogin: string | undefined;
@@ -54,19 +57,27 @@ let endOfLogin: string | undefined;
 /** Returns why the last login has ended, unless the user has logged out. */
 export const whyLoginEnded = (): string | undefined => endOfLogin;
 
-/** Keeps the token until the tab closes. Fires the event `login` on the window. */
+/** Fires the event `login` on the window. */
 export function beginLogin(token: string): void {
-  tabItems.setItem(tokenItem, token);
+  tokenItems.setItem(tokenItem, token);
   endOfLogin = undefined;
   dispatchEvent(new Event("login"));
 }
 
-/** Takes the token of a link, and removes it from the address. */
-export function followLink(): void {
+/** Takes the token of a link, and returns to the page that the link has replaced. */
+function followLink(earlierHash: string): void {
   const [, token] = /^#token=([\w-]+)$/.exec(location.hash) ?? [];
-  if (!needsLink || token === undefined) return;
-  history.replaceState(null, "", "#");
+  if (token === undefined) return;
+  history.replaceState(null, "", earlierHash || "#");
   beginLogin(token);
+}
+
+/** Follows the link of `kvraft console` whenever the user opens it, in this tab or in another. */
+export function followLinks(): void {
+  if (!needsLink) return;
+  followLink("");
+  addEventListener("hashchange", ({ oldURL }) => followLink(new URL(oldURL).hash));
+  addEventListener("storage", ({ key, newValue }) => key === tokenItem && newValue && beginLogin(newValue));
 }
 
 /** Forgets the token, except that of a link, with which a reload tries again. Fires the event `login` on the window. */

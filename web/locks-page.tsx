@@ -1,12 +1,14 @@
 import { useState } from "preact/hooks";
-import { allKeys, queryOf, scopeOfKey } from "./access/scope.ts";
+import { allKeys, isPrefix, queryOf, scopeOfKey } from "./access/scope.ts";
+import { ScopeLinks } from "./access/scope-links.tsx";
 import { useRights } from "./access/use-rights.ts";
 import { read } from "./api.ts";
 import { holderOf, keyIn } from "./byte-text.ts";
 import type { Status } from "./cluster/health.ts";
-import { Button, ChangeButton, Dialog, Field } from "./parts/controls.tsx";
+import { Button, ChangeButton, Dialog, PrefixSearch } from "./parts/controls.tsx";
 import { HideValuesSwitch, ListedValue } from "./parts/hidden-values.tsx";
 import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
+import { linkTo } from "./parts/route.ts";
 import { useLoad } from "./parts/use-load.ts";
 import { count, duration, firstOf, keysText } from "./quantities.ts";
 import { write } from "./write.ts";
@@ -20,6 +22,8 @@ interface Contender {
 
 interface Lock {
   readonly holder: Contender;
+  /** Who holds the lock, if the history still knows that. */
+  readonly user?: string;
   readonly waiters: readonly Contender[];
 }
 
@@ -39,18 +43,23 @@ const shownKeysMax = 3;
 const loadedKeysMax = 1_000;
 const keysEveryMs = 30_000;
 
-export function LocksPage({ status }: { status: Status | undefined }) {
-  const [prefix, setPrefix] = useState("");
-  const mayList = useRights().mayRead({ prefix });
+export function LocksPage({ prefix: asked, status }: { prefix: string; status: Status | undefined }) {
+  const rights = useRights();
+  const offered = rights.readableWithin("").filter((each) => isPrefix(each) && each.prefix !== "");
+  const prefix = asked || (offered[0]?.prefix ?? "");
+  const mayList = rights.mayRead({ prefix });
   return (
     <>
-      <PageHead title="Locks and leases">{mayList && <HideValuesSwitch />}</PageHead>
-      <Field
-        label="Prefix of the locks"
-        name="prefix"
-        class="code"
-        onChange={(event) => setPrefix(event.currentTarget.value)}
-      />
+      <PageHead title="Locks and leases">
+        {mayList && <HideValuesSwitch />}
+        <PrefixSearch
+          label="Prefix of the locks"
+          placeholder="Locks that start with…"
+          prefix={asked}
+          change={(text) => location.replace(linkTo("locks", { prefix: text || undefined }))}
+        />
+      </PageHead>
+      <ScopeLinks label="You may list" page="locks" scopes={offered} current={{ prefix }} />
       {mayList ? (
         <LocksAndLeases key={prefix} status={status} prefix={prefix} />
       ) : (
@@ -95,9 +104,10 @@ function LocksAndLeases({ status, prefix }: { status: Status | undefined; prefix
           }
           columns={{
             Lock: (lock) => <b class="code">{keyIn(lock, "name")}</b>,
-            Holder: ({ holder }) => (
+            Holder: ({ holder, user }) => (
               <>
                 <ListedValue>{holderOf(holder)}</ListedValue>
+                {user && <small>user {user}</small>}
                 <small>{holder.lease ? `lease ${holder.lease}` : "no lease"}</small>
               </>
             ),
@@ -247,8 +257,8 @@ function Revocation({ title, id, locks }: { title: string; id: string; locks: re
 }
 
 function RevokedKeys({ id }: { id: string }) {
-  const { data, error } = useLoad(() => read<{ keys: object[] }>(`leases/${id}`), []);
-  if (data === undefined)
+  const { data, error } = useLoad(() => read<{ keys: object[] }>(`leases/${id}`), [], "change");
+  if (data === undefined || error)
     return (
       <p class="note plain">
         {error ? `The keys of the lease are unknown. ${error.message}` : "Counting the keys of the lease…"}

@@ -8,7 +8,7 @@ import { ActivityPage } from "./activity/activity-page.tsx";
 import {
   beginLogin,
   endLogin,
-  followLink,
+  followLinks,
   hasToken,
   jsonBody,
   needsLink,
@@ -86,9 +86,20 @@ function EndedLink() {
         <p>
           If the password has changed, start <code>kvraft console</code> again with the new one.
         </p>
+        <KeptEditNote
+          remedy={`To continue it, start the command with --port ${location.port}, and open its link.`}
+        />
       </main>
     </>
   );
+}
+
+function KeptEditNote({ remedy }: { remedy: string }) {
+  return keptEdit() ? (
+    <p class="note warn" role="status" data-suspends-shortcuts>
+      Your login has ended, and this tab keeps your draft. {remedy} A reload of this page discards it.
+    </p>
+  ) : null;
 }
 
 const needsLogin = ({ usersOn, user }: Access): boolean => usersOn && !user;
@@ -208,12 +219,7 @@ function Login() {
             {whyLoginEnded()}.
           </p>
         )}
-        {keptEdit() && (
-          <p class="note warn" role="status" data-suspends-shortcuts>
-            Your login has ended. Log in as the same user to continue your edit. A reload of this page
-            discards it.
-          </p>
-        )}
+        <KeptEditNote remedy="Log in as the same user to continue your edit." />
         {!isSecureContext && (
           <p class="note warn">This connection has no TLS. Others on the network can read your password.</p>
         )}
@@ -286,7 +292,7 @@ function Pages({ usersOn, user, writesAllowed, isSecure = false }: Access) {
             revision={leaderOf(cluster.data?.status.nodes ?? [])?.revision}
           />
         )}
-        {shown === "Locks" && <LocksPage status={cluster.data?.status} />}
+        {shown === "Locks" && <LocksPage prefix={query.get("prefix") ?? ""} status={cluster.data?.status} />}
         {shown === "Users" && <UsersPage usersOn={usersOn} user={user} isSecure={isSecure} />}
         {shown === "Activity" && (
           <ActivityPage prefix={query.get("prefix") ?? ""} status={cluster.data?.status} />
@@ -298,8 +304,7 @@ function Pages({ usersOn, user, writesAllowed, isSecure = false }: Access) {
   );
 }
 
-followLink();
-addEventListener("hashchange", followLink);
+followLinks();
 applyTheme();
 guardEdit();
 ignoreRepeatedInput();

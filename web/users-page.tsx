@@ -1,19 +1,24 @@
 import { useMemo, useRef, useState } from "preact/hooks";
+import { PasswordFields, passwordIn, sendPassword, unusedName } from "./access/account-fields.tsx";
 import { GrantForm } from "./access/grant-form.tsx";
 import { describePermission } from "./access/grant-warnings.ts";
+import { NewUser } from "./access/new-user.tsx";
 import { OwnPermissions } from "./access/own-permissions.tsx";
 import type { Permission } from "./access/rights.ts";
 import { useRights } from "./access/use-rights.ts";
-import { endLogin, jsonBody, needsLink, read, request, unreadable } from "./api.ts";
+import { endLogin, jsonBody, needsLink, request, unreadable } from "./api.ts";
+import { withVisibleEnds } from "./byte-text.ts";
 import { ChangeButton, DialogButton, Field, Select, type Submit } from "./parts/controls.tsx";
 import { Answer, Card, PageHead, type Parent, Problem, Table } from "./parts/layout.tsx";
 import { type Loaded, useLoad } from "./parts/use-load.ts";
 import { count, firstOf } from "./quantities.ts";
-import { type Caller, write, writeOnce } from "./write.ts";
+import { type Caller, write } from "./write.ts";
 
 interface User {
   readonly name: string;
   readonly roles: readonly string[];
+  readonly hasPassword: boolean;
+  readonly isRotating?: boolean;
 }
 
 interface Role {
@@ -31,8 +36,6 @@ const everyMs = 2_000;
 const namedUsersMax = 10;
 
 const post = (caller: Caller, path: string, body: object) => write(caller, "POST", path, jsonBody(body));
-const sendPassword = (caller: Caller, method: string, path: string, body: object) =>
-  writeOnce(caller, method, path, jsonBody(body));
 
 /** A browser resolves `.` and `..` in a path, even if they are escaped, and would send the request for another user or role. */
 function pathOf(...parts: string[]): string {
@@ -42,14 +45,6 @@ function pathOf(...parts: string[]): string {
       `A browser cannot send the name "${dots}", so nothing was changed. Use kvraft user or kvraft role.`,
     );
   return parts.map(encodeURIComponent).join("/");
-}
-
-/** The server's refusal of a name that is taken would be doubtful, as each conflict of a write without a key is. */
-async function unusedName(kind: "user" | "role", name: string): Promise<string> {
-  const lists = await read<Record<string, (User | Role)[]>>(`${kind}s`);
-  if (lists[`${kind}s`]!.some((each) => each.name === name))
-    throw new Error(`The ${kind} "${name}" exists already. Choose another name.`);
-  return name;
 }
 
 interface PageProps {
@@ -66,7 +61,14 @@ export function UsersPage(props: PageProps) {
   const tables = useMemo(() => <UsersAndRoles {...props} />, [usersOn, user, isSecure]);
   return (
     <>
-      <PageHead title="Users and roles">{user !== undefined && !needsLink && <OwnPassword />}</PageHead>
+      <PageHead title="Users and roles">
+        {user !== undefined &&
+          (needsLink ? (
+            <small>To change your own password, use kvraft user password.</small>
+          ) : (
+            <OwnPassword />
+          ))}
+      </PageHead>
       {isAdmin ? (
         tables
       ) : (
@@ -114,7 +116,13 @@ function UsersAndRoles({ usersOn, user: self, isSecure }: PageProps) {
           idOf={({ name }) => name}
           empty="There are no users."
           columns={{
-            Name: ({ name }) => <b>{name}</b>,
+            Name: ({ name, hasPassword, isRotating }) => (
+              <>
+                <b>{withVisibleEnds(name)}</b>
+                {isRotating && <small>two passwords</small>}
+                {!hasPassword && <small>no password</small>}
+              </>
+            ),
             Roles: ({ name, roles: own }) =>
               isFixed(name)
                 ? own.join(", ")
@@ -153,7 +161,7 @@ function UsersAndRoles({ usersOn, user: self, isSecure }: PageProps) {
           idOf={({ name }) => name}
           empty="There is only the built-in role admin."
           columns={{
-            Name: ({ name }) => <b>{name}</b>,
+            Name: ({ name }) => <b>{withVisibleEnds(name)}</b>,
             Permissions: ({ name, permissions }) =>
               name === admin
                 ? "everything"
@@ -173,27 +181,6 @@ function UsersAndRoles({ usersOn, user: self, isSecure }: PageProps) {
         />
       </Card>
     </>
-  );
-}
-
-function NewUser() {
-  return (
-    <ChangeButton
-      class="primary"
-      shortcut="n"
-      label="New user"
-      title="New user"
-      verb="Add"
-      submit={async (field, caller) =>
-        sendPassword(caller, "POST", "users", {
-          password: passwordIn(field),
-          name: await unusedName("user", field("name")),
-        })
-      }
-    >
-      <Field label="Name" name="name" required />
-      <PasswordFields />
-    </ChangeButton>
   );
 }
 
@@ -256,7 +243,7 @@ function Holders({ role, users }: { role: string; users: readonly User[] | undef
 function Grant({ text, owner, revoke, children }: Parent & { text: string; owner: string; revoke: Submit }) {
   return (
     <span class="grant">
-      {text}
+      {withVisibleEnds(text)}
       <ChangeButton
         class="quiet"
         label="×"
@@ -269,20 +256,6 @@ function Grant({ text, owner, revoke, children }: Parent & { text: string; owner
       </ChangeButton>
     </span>
   );
-}
-
-function PasswordFields() {
-  return (
-    <>
-      <Field label="Password" name="password" type="password" autocomplete="new-password" required />
-      <Field label="Password again" name="again" type="password" autocomplete="new-password" required />
-    </>
-  );
-}
-
-function passwordIn(field: (name: string) => string): string {
-  if (field("password") !== field("again")) throw new Error("The two passwords differ.");
-  return field("password");
 }
 
 function Deletion({ kind, name, children }: Parent & { kind: "user" | "role"; name: string }) {
@@ -333,22 +306,27 @@ function UserActions({
       >
         <RoleChoice user={name} roles={otherRoles} />
       </ChangeButton>
-      <ChangeButton
-        class="quiet"
-        label="Password"
-        verb="Change"
-        title={`Password of ${name}`}
-        submit={async (field, caller) =>
-          sendPassword(caller, "PUT", pathOf("users", name, "password"), { password: passwordIn(field) })
-        }
-      >
-        <PasswordFields />
-        {isSelf ? (
-          <Answer tone="warn" text="This is your own user. Your login ends, and you need the new password." />
-        ) : (
-          <p>All logins of {name} end, and its clients need the new password.</p>
-        )}
-      </ChangeButton>
+      {!(isSelf && needsLink) && (
+        <ChangeButton
+          class="quiet"
+          label="Password"
+          verb="Change"
+          title={`Password of ${name}`}
+          submit={async (field, caller) =>
+            sendPassword(caller, "PUT", pathOf("users", name, "password"), { password: passwordIn(field) })
+          }
+        >
+          <PasswordFields />
+          {isSelf ? (
+            <Answer
+              tone="warn"
+              text="This is your own user. Your login ends, and you need the new password."
+            />
+          ) : (
+            <p>All logins of {name} end, and its clients need the new password.</p>
+          )}
+        </ChangeButton>
+      )}
       <Deletion kind="user" name={name}>
         {isSelf ? (
           <Answer tone="warn" text="This is your own user. Your login ends, and you cannot log in again." />

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
-import { idOf, isPrefix, nameOf, phraseOf, type Scope } from "./access/scope.ts";
+import { idOf, isPrefix, phraseOf, type Scope } from "./access/scope.ts";
+import { ScopeLinks } from "./access/scope-links.tsx";
 import { useRights } from "./access/use-rights.ts";
 import { keyIn, previewOf } from "./byte-text.ts";
 import { type KeyEvent, type Position, watchScope } from "./event-stream.ts";
@@ -8,7 +9,7 @@ import { RevisionView } from "./keys/key-history.tsx";
 import { Button, Dialog, PrefixSearch } from "./parts/controls.tsx";
 import { useWaitingForData } from "./parts/first-paint.ts";
 import { HideValuesSwitch, ListedValue } from "./parts/hidden-values.tsx";
-import { Badge, Card, emptyKey, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
+import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { linkTo } from "./parts/route.ts";
 import { useLoad } from "./parts/use-load.ts";
 import { count } from "./quantities.ts";
@@ -75,21 +76,7 @@ export function WatchPage({ asked, revision }: { asked: Scope; revision: number 
         />
         {scope && <Button onClick={startAgain}>Start again</Button>}
       </PageHead>
-      {offered.length > 0 && (
-        <div class="scopes">
-          <small>You may watch</small>
-          {offered.map((each) => (
-            <a
-              key={idOf(each)}
-              class="code"
-              href={linkTo("watch", { ...each })}
-              aria-current={scope !== undefined && nameOf(scope) === nameOf(each)}
-            >
-              {nameOf(each) || emptyKey}
-            </a>
-          ))}
-        </div>
-      )}
+      <ScopeLinks label="You may watch" page="watch" scopes={offered} current={scope} />
       {scope && scope !== asked && asked.prefix !== "" && (
         <p class="note plain">
           You may not read all of these keys, so this page watches only {phraseOf(scope)}.

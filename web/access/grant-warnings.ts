@@ -28,7 +28,7 @@ export function describePermission(permission: Permission): string {
 /** `present` are the permissions that the role has before the grant. */
 export function grantWarningsOf(granted: Permission, present: readonly Permission[]): string[] {
   return [
-    wideKeysWarning(granted) ?? narrowKeysWarning(granted),
+    wideKeysWarning(granted) ?? narrowKeysWarning(granted) ?? openPrefixWarning(granted),
     granted.access === "read" && writeWarning(keysOf(granted), present),
   ].filter((warning) => typeof warning === "string");
 }
@@ -56,6 +56,12 @@ function narrowKeysWarning(granted: Permission): string | undefined {
   return given.includes("*")
     ? `${covered}, because * is no wildcard. Grant each prefix by itself.`
     : undefined;
+}
+
+function openPrefixWarning(granted: Permission): string | undefined {
+  const prefix = keyIn(granted, "prefix");
+  if (!/[\p{L}\p{N}]$/u.test(prefix) || /\\x\w\w$/.test(prefix)) return undefined;
+  return `The prefix "${prefix}" does not end with a separator, so it also covers keys such as "${prefix}2/". For only the keys below it, grant "${prefix}/".`;
 }
 
 function writeWarning(range: HexRange, present: readonly Permission[]): string | undefined {

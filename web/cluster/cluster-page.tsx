@@ -1,4 +1,4 @@
-import { isError, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
+import { isError, isUnlisted, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
 import type { NodeStatus } from "../../src/api/status.ts";
 import { useRights } from "../access/use-rights.ts";
 import { needsLink, request } from "../api.ts";
@@ -116,7 +116,9 @@ function Summary({ status, held, usersOn }: { status: Status; held: Size; usersO
 function Members({ status }: { status: Status }) {
   const cluster = judgeCluster(status.nodes);
   const { leader } = cluster;
-  const nodes = status.nodes.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+  const nodes = status.nodes
+    .filter((node) => !isUnlisted(node, cluster))
+    .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
   const health = (node: NodeStatus) => {
     const { conditions } = judgeMember(node, cluster);
     const error = conditions.find(isError);

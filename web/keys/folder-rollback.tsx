@@ -2,17 +2,19 @@ import { useState } from "preact/hooks";
 import { queryOf } from "../access/scope.ts";
 import { answerMsMax, type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
-import { DialogButton, Field, Form, type Submit } from "../parts/controls.tsx";
+import { ActionNotes, Button, DialogButton, Field, Form, type Submit } from "../parts/controls.tsx";
 import { Answer, emptyKey, type Parent, Table } from "../parts/layout.tsx";
-import { keysText } from "../quantities.ts";
+import { useAction } from "../parts/use-action.ts";
+import { count as countText, keysText } from "../quantities.ts";
 import { answerOf, type Caller, UnknownOutcome, writeOnce } from "../write.ts";
+import { rowsMax } from "./listing.ts";
 
 const effects = {
   restore: "comes back",
   revert: "gets its old value",
   delete: "is deleted",
-  skip: "stays: it has a lease, or its TTL has expired",
-  conflict: "stays: it has changed since, or shares a transaction with such a key",
+  skip: "is left alone: it has or had a lease, or its old TTL has expired",
+  conflict: "is left alone: it has changed since, or shares a transaction with such a key",
 };
 
 export interface Rollback {
@@ -93,6 +95,7 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
   const [done, setDone] = useState<Rollback>();
   const [author, setAuthor] = useState("");
   const [isPartial, setPartial] = useState(false);
+  const listing = useAction();
   const query = { ...queryOf({ prefix }), ...(author && { author, partial: isPartial ? 1 : undefined }) };
   if (shown === undefined)
     return (
@@ -102,7 +105,12 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         cancel={close}
         submit={(field) => previewRollback("rollback", { ...query, to: field("to").trim() }).then(setShown)}
       >
-        <Field label="How long ago, or a revision" name="to" placeholder="such as 10m, or 1234" required />
+        <Field
+          label="How long ago, a time with its zone, or a revision"
+          name="to"
+          placeholder="such as 10m, 2026-11-25 08:00 UTC, or 1234"
+          required
+        />
         <Field
           label="Only the changes of this user"
           name="author"
@@ -111,7 +119,7 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
           onInput={(event) => setAuthor(event.currentTarget.value)}
         />
         {author && (
-          <label>
+          <label class="check">
             <input
               type="checkbox"
               checked={isPartial}
@@ -140,6 +148,13 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         {counts.conflict > 0 && <EffectTable keys={keys.filter(({ action }) => action === "conflict")} />}
       </Form>
     );
+  const total = count + counts.skip + counts.conflict;
+  const listAll = () =>
+    listing.run("List the keys", ({ signal }) =>
+      previewRollback("rollback", { ...query, to, previewed: revision, listed: rowsMax }, signal).then(
+        setShown,
+      ),
+    );
   const confirm: Submit = async (_, caller) =>
     count === 0
       ? setShown(undefined)
@@ -152,9 +167,10 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
       submit={confirm}
     >
       <p role="status">
-        To revision {to}: {counts.restore} to bring back, {counts.revert} to change, {counts.delete} to
-        delete.
-        {keys.length < count + counts.skip + counts.conflict && " The list has the first of each kind."}
+        To revision {to}
+        {author && `, only the changes of ${author}`}: {counts.restore} to bring back, {counts.revert} to
+        change, {counts.delete} to delete{counts.skip > 0 && `, ${counts.skip} skipped`}
+        {counts.conflict > 0 && `, ${counts.conflict} in conflict`}.
       </p>
       <Answer
         tone="warn"
@@ -165,6 +181,17 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         }
       />
       <EffectTable keys={keys} />
+      {keys.length < total && (
+        <div class="dismissible">
+          <small>
+            The list has {countText(keys.length)} of {keysText(total)}, the first of each kind.
+          </small>
+          {keys.length < rowsMax && (
+            <Button onClick={listAll}>Show {total > rowsMax ? "more" : "all"}</Button>
+          )}
+        </div>
+      )}
+      <ActionNotes action={listing} />
     </Form>
   );
 }

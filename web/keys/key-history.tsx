@@ -47,7 +47,7 @@ export function timeOf({ time }: Pick<Change, "time">) {
 export function History({ name, current }: { name: string; current: Version | null }) {
   const [newest, setNewest] = useState<number>();
   // A restore replaces only the version that was on the screen before the dialog covered it.
-  const [shown, show] = useState<{ revision: number; value: Bytes; seen: Version | null }>();
+  const [shown, show] = useState<{ change: Change; value: Bytes; seen: Version | null }>();
   const { data, error } = useLoad(() => historyOf(name, versionsPerPage, newest), [newest], "change");
   const action = useAction();
   const mayEdit = useRights().mayEdit(scopeOfKey(name));
@@ -90,9 +90,7 @@ export function History({ name, current }: { name: string; current: Version | nu
               <Button
                 class="quiet"
                 aria-label={`Show revision ${change.revision}`}
-                onClick={() =>
-                  show({ revision: change.revision, value: bytesIn(change, "value")!, seen: current })
-                }
+                onClick={() => show({ change, value: bytesIn(change, "value")!, seen: current })}
               >
                 Show
               </Button>
@@ -100,8 +98,9 @@ export function History({ name, current }: { name: string; current: Version | nu
         }}
       />
       {shown && (
-        <Dialog title={`Revision ${shown.revision}`} close={() => show(undefined)}>
-          <RevisionView name={name} {...shown} />
+        <Dialog title={`Revision ${shown.change.revision}`} close={() => show(undefined)}>
+          <RevisionView name={name} revision={shown.change.revision} value={shown.value} />
+          {mayEdit && <LifetimeNote old={shown.change} present={shown.seen} />}
           <div class="buttons">
             <Button onClick={() => show(undefined)}>Close</Button>
             {mayEdit && (
@@ -114,6 +113,17 @@ export function History({ name, current }: { name: string; current: Version | nu
       )}
     </Card>
   );
+}
+
+/** A restore brings back only the value. The key keeps the lifetime that it has now. */
+function LifetimeNote({ old, present }: { old: Change; present: Version | null }) {
+  const lifetimeOf = ({ lease, expires }: Pick<Version | Change, "lease" | "expires">) =>
+    [lease && "lease", expires && "TTL"].filter(Boolean).join(" and ");
+  const [before, now] = [lifetimeOf(old), present && lifetimeOf(present)];
+  if (now) return <p class="note plain">If you restore this value, the key keeps its present {now}.</p>;
+  return before ? (
+    <p class="note warn">This version had a {before}. If you restore its value, the key never expires.</p>
+  ) : null;
 }
 
 async function changesOf(

@@ -120,23 +120,25 @@ function Entries(props: TreeProps) {
       label={labelOf(name, prefix)}
     />
   );
+  const keyOf = (key: string) => (
+    <KeyEntry key={`key ${key}`} name={key} label={labelOf(key, prefix)} {...{ selected, linkOf }} />
+  );
+  const shown = isShownIn(props) ? (selected ?? props.folder?.prefix) : undefined;
   // Until the list arrives, show the folder of the selected key. That folder then loads its own list at the same time.
   const entries =
     pages === undefined
-      ? folderToward(isShownIn(props) ? (selected ?? props.folder?.prefix) : undefined, prefix).map(folderOf)
+      ? folderToward(shown, prefix).map(folderOf)
       : pages.flatMap(({ folders = [], records }) => [
           ...folders.map((folder) => folderOf(keyIn(folder))),
-          ...records
-            .map((record) => keyIn(record))
-            .map((key) => (
-              <KeyEntry
-                key={`key ${key}`}
-                name={key}
-                label={labelOf(key, prefix)}
-                {...{ selected, linkOf }}
-              />
-            )),
+          ...records.map((record) => keyOf(keyIn(record))),
         ]);
+  const hasMore = pages?.at(-1)?.nextQuery !== undefined;
+  // The way to the open key or folder is in the tree, also if it lies beyond the loaded pages.
+  if (hasMore && shown?.startsWith(prefix)) {
+    const next = foldersOf(shown).find(({ length }) => length > prefix.length);
+    const entry = next === undefined ? selected !== undefined && keyOf(selected) : folderOf(next);
+    if (entry && !entries.some(({ key }) => key === entry.key)) entries.push(entry);
+  }
   if (pages && entries.length === 0)
     return <p class="empty">{prefix ? "No key starts with this prefix." : "There are no keys yet."}</p>;
   return (
@@ -147,7 +149,7 @@ function Entries(props: TreeProps) {
           <Problem error={error} />
         </li>
       )}
-      {pages?.at(-1)?.nextQuery && (
+      {hasMore && (
         <li>
           <Button data-repeats class="quiet" onClick={() => setPageCount(pageCount + 1)}>
             Show more

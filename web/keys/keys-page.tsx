@@ -7,6 +7,7 @@ import { HideValuesSwitch } from "../parts/hidden-values.tsx";
 import { PageHead } from "../parts/layout.tsx";
 import { linkTo } from "../parts/route.ts";
 import { reloadAll } from "../parts/use-load.ts";
+import { lastFolderOf } from "../separators.ts";
 import { FolderDetails } from "./folder-details.tsx";
 import { KeyDetails } from "./key-details.tsx";
 import { beginEdit } from "./key-editor.tsx";
@@ -23,10 +24,12 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
   const selected = key === null ? undefined : canonical(key);
   const folder = selected === undefined ? scopeInAddress(query, "folder") : undefined;
   const rights = useRights();
+  // The rest of a search is only a part of some name.
+  const searchedFolder = lastFolderOf(prefix);
   const root = rights
-    .readableWithin(prefix)
+    .readableWithin(searchedFolder)
     .find((scope) => selected !== undefined && covers(rangeOf(scope), rangeOf(scopeOfKey(selected))));
-  const newKey = rights.newKeyNear(root ?? folder ?? { prefix });
+  const newKey = rights.newKeyNear(root ?? folder ?? { prefix: searchedFolder });
   const linkOf = (key: string | undefined, start = search) =>
     linkTo("keys", { prefix: start || undefined, key });
   const showFolder = ({ prefix: folder, start, end }: Scope) =>

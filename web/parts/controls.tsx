@@ -2,7 +2,7 @@ import { type ComponentChildren, type ComponentProps, createContext } from "prea
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Caller } from "../write.ts";
 import { Answer, HoldRows, type Parent } from "./layout.tsx";
-import { useWindowEvent } from "./route.ts";
+import { routeNow, useWindowEvent } from "./route.ts";
 import { type Action, toneOf, useAction, useIsMounted } from "./use-action.ts";
 
 /** Whether the server takes writes over HTTP. The server enforces this; the page only disables its buttons. */
@@ -254,9 +254,9 @@ export function PrefixSearch({
   placeholder = "Keys that start with…",
 }: SearchProps) {
   const field = useRef<HTMLInputElement>(null);
-  // The prefix arrives late, through the address. It must not replace what the user has typed since then.
+  // The prefix arrives late, and must not replace what the user has typed since then. The address already has that.
   useLayoutEffect(() => {
-    if (document.activeElement !== field.current) field.current!.value = prefix;
+    field.current!.value = routeNow().query.get("prefix") ?? "";
   }, [prefix]);
   return (
     <input

@@ -17,7 +17,7 @@ export async function launchBrowser(): Promise<Browser> {
     const context = await newContext(options);
     for (const [origin, token] of Object.entries(followedLinks))
       await context.addInitScript(
-        `origin === "${origin}" && sessionStorage.setItem("kvraft-token", "${token}")`,
+        `origin === "${origin}" && localStorage.setItem("kvraft-token", "${token}")`,
       );
     return context;
   };

@@ -2,9 +2,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { makeKVClient } from "../../../src/client/kv-client.ts";
 import { routes } from "../../../src/protocols/http/api/routes.ts";
 import { binary } from "../../support/processes/binary.ts";
-import { administrator } from "../../support/processes/cluster.ts";
+import { administrator, Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { patiently, started } from "../security/main-port-cluster.ts";
@@ -54,6 +55,52 @@ describe.skipIf(chromiumPath === null)("kvraft console", () => {
     await tab.see("Open the link that kvraft console has printed");
     await tab.go(`#token=${site.token}`);
     await tab.see("cluster-key", "header");
+    expect(tab.page.url()).toEndWith("#keys");
+  });
+
+  test("opens its links in other tabs of the same browser, also in one that waits for the link", async () => {
+    await using context = await browser.newContext();
+    const seeKey = (page) => page.getByRole("heading", { name: "secret" }).waitFor();
+    const [early, first] = [await context.newPage(), await context.newPage()];
+    await early.goto(`${site.origin}/#keys?key=secret`);
+    await early.getByText("Open the link").waitFor();
+    await first.goto(site.link);
+    await early.bringToFront();
+    await seeKey(early);
+    const link = early.locator(".tree").getByRole("link", { name: "secret" });
+    const [late] = await Promise.all([context.waitForEvent("page"), link.click({ button: "middle" })]);
+    await late.bringToFront();
+    await seeKey(late);
+  });
+
+  test("gives a new user the URL that user add prints, as a server's own API does", async () => {
+    const { user, password } = administrator;
+    for (const [origin, Authorization, name] of [
+      [site.origin, `Bearer ${site.token}`, "app1"],
+      [`https://${cluster.address(0)}`, `Basic ${btoa(`${user}:${password}`)}`, "app2"],
+    ]) {
+      const response = await fetch(`${origin}/v1/users`, {
+        method: "POST",
+        body: JSON.stringify({ name, url: true }),
+        headers: { Authorization, "Content-Type": "application/json" },
+        tls: { rejectUnauthorized: false },
+      });
+      const { url } = await response.json();
+      expect(url.replace(/\w+:\w+@/, "")).toBe(shopUrl.replace(/\w+:\w+@/, ""));
+      await using client = makeKVClient(url, { timeoutMs: 60_000 });
+      expect((await client.auth.status()).user).toBe(name);
+    }
+  });
+
+  test("offers a user's own prefix for the locks, keeps it in the address, and names the holder's user", async () => {
+    await using client = makeKVClient(shopUrl, { timeoutMs: 60_000 });
+    await using _lock = await client.lock("shop/report");
+    await using tab = await open(await startConsole([], { KVRAFT_URL: shopUrl }));
+    await tab.go("#locks");
+    await tab.see(/shop\/report.*user shop/, "[aria-label=Locks]");
+    await tab.page.locator(".scopes").getByRole("link", { name: "shop/" }).click();
+    await tab.page.reload();
+    expect(await tab.page.getByLabel("Prefix of the locks").inputValue()).toBe("shop/");
   });
 
   test("with a URL, shows that user's keys, and writes as that user", async () => {
@@ -159,8 +206,12 @@ describe.skipIf(chromiumPath === null)("kvraft console", () => {
     await tab.go("#users");
     await tab.see("bob");
     expect(await tab.button("Change my password").count()).toBe(0);
+    expect(await tab.button("Password of ann").count()).toBe(0);
+    await tab.go("#keys?key=shop/tea");
+    await tab.edit();
+    await tab.page.keyboard.type("0");
     await cluster.cli(["user", "password", "ann", "--no-password", patiently]);
-    await tab.see(/The login has ended.*start kvraft console again/);
+    await tab.see(/The login has ended.*start kvraft console again.*keeps your draft/);
     expect(await tab.textsOf("nav")).toEqual([]);
   });
 
@@ -170,6 +221,19 @@ describe.skipIf(chromiumPath === null)("kvraft console", () => {
     own.child.kill("SIGHUP");
     await own.child.exited;
     expect(readdirSync(own.cwd)).toEqual([]);
+  });
+
+  test("shows no removed member, and status calls its address unlisted", async () => {
+    await using small = await Cluster.start({ nodes: 2 });
+    const endpoints = ["-e", [0, 1].map((at) => small.address(at)).join()];
+    await using tab = await open(await startConsole(endpoints));
+    await tab.see("2 of 2 healthy", "header");
+    const gone = 1 - (await small.awaitLeader());
+    await small.cli(["member", "remove", small.address(gone), patiently]);
+    await small.servers[gone].stop();
+    await tab.see("1 of 1 healthy", "header");
+    await until("one row", async () => (await tab.textsOf("[aria-label=Members] tbody tr")).length === 1);
+    expect((await small.cli(["status"])).stdout).toMatch(new RegExp(`^${small.address(gone)} +unlisted`, "m"));
   });
 
   test("keeps a watch through a failover, and reads stale data without a quorum", async () => {

@@ -211,10 +211,10 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await client.deleteRange({ prefix: "undo/" });
     await page.getByRole("searchbox").fill("undo/");
     await click("Roll back the keys that start with undo/");
-    await page.getByLabel("How long ago, or a revision").fill("soon");
+    await page.getByLabel("How long ago").fill("soon");
     await click("Preview");
-    await see("must be a revision, or a duration", "dialog");
-    await page.getByLabel("How long ago, or a revision").fill(`${good}`);
+    await see("must be a revision from 1, a duration", "dialog");
+    await page.getByLabel("How long ago").fill(`${good}`);
     await click("Preview");
     await see("2 to bring back", "dialog");
     await expectAccessible();

@@ -221,7 +221,7 @@ describe.skipIf(chromiumPath === null)("gestures in the console", () => {
     await client.put("job-b", "later");
     await client.put("job-new", "later");
     await tab.click("Undo this deletion");
-    await tab.see(/Brought back 1 of 3 keys.*job-leasedstays: it has a lease/, "dialog");
+    await tab.see(/Brought back 1 of 3 keys.*job-leasedis left alone: it has or had a lease/, "dialog");
     const records = await Array.fromAsync(client.scan({ prefix: "job-" }));
     expect(records.map(({ keyText, valueText }) => `${keyText}=${valueText}`).join()).toBe(
       "job-a=1,job-b=later,job-new=later",

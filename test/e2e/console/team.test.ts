@@ -103,7 +103,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
       for (const key of ["teams/payroll/salaries", "teams/shop/port"]) await root.put(key, "new-s3cret");
       await visit("watch", "teams/shop/port", "td");
       await tab.go("#locks");
-      if (user === "alice") await visit("locks", "needs the permission to read all keys", ".note");
+      if (user === "alice") await visit("locks", "Nobody holds a lock with this prefix", ".empty");
       else {
         await tab.see("jobs/nightly/", ".lease-keys");
         await visit("locks", "jobs/nightly", "[aria-label=Locks] td");
@@ -311,18 +311,27 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     const good = await root.put("otto/conf/a", "good");
     await root.put("otto/conf/a", "bad");
     await using otto = cluster.client({ timeoutMs: 30_000, user: "otto", password });
+    await root.batch(["b", "c"].map((name) => ({ type: "put", key: `otto/conf/${name}`, value: "bad" })));
     await otto.put("otto/conf/b", "mine");
     await using tab = await open("otto", "#locks");
-    await tab.page.fill("[name=prefix]", "otto/");
+    await tab.page.getByLabel("Prefix of the locks").fill("otto/");
     await tab.page.keyboard.press("Enter");
     await tab.see(`${lock.fence}`, "[aria-label=Locks] [data-column=Fence]");
     await tab.go("#keys?folder=otto/conf/");
     await tab.click("Roll back the keys that start with otto/conf/");
     await tab.page.fill("[name=to]", `${good}`);
     await tab.page.fill("[name=author]", "root");
-    for (const name of ["Preview", "Roll back 1 key"]) await tab.click(name);
+    await tab.click("Preview");
+    await tab.see(/only the changes of root.*2 in conflict/, "dialog");
+    await tab.click("Roll back 1 key");
     await tab.see("Rolled back 1 key", "dialog");
     expect([await root.get("otto/conf/a"), await root.get("otto/conf/b")]).toEqual(["good", "mine"]);
+    for (const name of ["Close", "Roll back the keys that start with otto/conf/"]) await tab.click(name);
+    await tab.page.fill("[name=to]", `${good}`);
+    await tab.page.fill("[name=author]", "root");
+    await tab.page.getByLabel("Also take back keys").check();
+    await tab.click("Preview");
+    await tab.see(/1 to delete, 1 in conflict/, "dialog");
     await root.deleteRange({ prefix: "otto/conf/" });
   });
 
