@@ -125,7 +125,7 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
               checked={isPartial}
               onChange={(event) => setPartial(event.currentTarget.checked)}
             />{" "}
-            Also take back keys that share a transaction with a key that others have changed since
+            Take back each key that this user wrote last, even if that divides a transaction
           </label>
         )}
         <p>Keys that are younger are deleted. To take back a single change, use Undo in Changes.</p>
@@ -176,7 +176,7 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         tone="warn"
         text={
           shown.deletedUsers?.length
-            ? `Deleted users have changed these keys too: ${shown.deletedUsers.join(", ")}. To take back their writes, give each as the user.`
+            ? `Deleted users have changed these keys too: ${shown.deletedUsers.join(", ")}. You can give such a name as the user.`
             : undefined
         }
       />

@@ -43,7 +43,7 @@ export const rollbackCommand = defineCommand({
       summary: "a revision, a time with its zone, or how long ago, such as 10m",
     },
     byAuthorFlag,
-    { name: "partial", summary: "with --author, also take back keys that share a revision with a conflict" },
+    { name: "partial", summary: "with --author, take back each key that this user wrote last" },
     { name: "only-deleted", summary: "only bring back missing keys, and touch none that exists" },
     ...confirmationFlags,
     ...backupFlags,
@@ -56,10 +56,11 @@ export const rollbackCommand = defineCommand({
     "as the history, by default an hour. A duration is exact to a second. Up to 4,000 keys or 4 MiB change at the same",
     "moment, and more in several steps. A rollback is a write like any other, so kvraft undo takes it back.",
     "",
-    "With --author, each key that this user has written after POINT gets the state before the user's last unbroken run",
-    "of writes. A key that others have written since stays, and is named as a conflict. Without --partial, so is each",
-    "key that shares a revision with a conflict, because half of a transaction may be inconsistent. Keys outside the",
-    "given key or prefix are not examined. A deleted user is named id:N, also if a later user has the same name.",
+    "With --author, each key that this user has written after POINT gets the state before those writes. A key that others",
+    "have written since stays, and is named as a conflict. So is each key that shares a revision with a conflict, because",
+    "half of a transaction may be inconsistent. With --partial, each key whose last write is the user's gets the state",
+    "before the user's last unbroken run of writes. That also finishes a rollback that has stopped halfway, whose own",
+    "writes count as those of others. Keys outside the given key or prefix are not examined. A deleted user is named id:N.",
     "",
     "With --backup, the old keys come from a backup, so the history need not have them. --to then chooses a point of a",
     "continuous backup, as for snapshot restore, and may be latest. A directory or a prefix needs --to if keys have",
@@ -117,7 +118,7 @@ async function fromHistory(rolling: Rolling, moment: GivenMoment): Promise<numbe
   if (ofAuthor?.deletedUsers.length)
     context.stderr.write(
       `kvraft: deleted users have changed these keys too: ${ofAuthor.deletedUsers.join(", ")}; ` +
-        "to take back their writes, give each as --author\n",
+        "--author takes such a name\n",
     );
   return rollBack(rolling, {
     way: `from revision ${plan.revision} to ${plan.to}`,
@@ -181,5 +182,6 @@ function rollBack(
 function conflictCause({ flags }: Rolling["call"]): string {
   if (!flags.has("author")) return "changed after the preview";
   if (flags.has("partial")) return "others have changed too";
-  return "others have changed too, or that share a revision with such a key; --partial takes back the latter";
+  const remedy = "--partial leaves only those that others wrote last";
+  return `others have changed too, or that share a revision with such a key; ${remedy}`;
 }

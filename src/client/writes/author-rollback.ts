@@ -1,6 +1,7 @@
 /**
  * Takes back the writes of one user. A key gets the state before that user's last unbroken run of writes. It is a conflict
- * if others have written it since. Unless the rollback is partial, each revision is taken back whole or not at all.
+ * if others have written it since. Unless the rollback is partial, a key loses all of the user's writes or none, and each
+ * revision is taken back whole or not at all.
  */
 import { type Bytes, compareBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { printableQuote } from "../../rpc/printable.ts";
@@ -20,7 +21,7 @@ import {
 
 export interface AuthorRequest extends RollbackPlan {
   readonly author: string;
-  /** Whether a key goes back although it shares a revision with a conflict. */
+  /** Whether a key goes back although it keeps earlier writes of the author, or shares a revision with a conflict. */
   readonly isPartial: boolean;
   /** Is told how much memory the keys take, and may throw. */
   readonly onGrowth?: (bytes: number) => void;
@@ -42,7 +43,7 @@ interface AuthorKey {
   isOverwritten: boolean;
   /** Leads to the root of the key's group, as in a union-find. Keys whose runs share a revision are in one group. */
   parent?: AuthorKey;
-  /** Whether a revision of this key's run cannot be taken back whole. */
+  /** Whether one of the author's revisions of this key cannot be taken back whole. */
   hasLastingRevision: boolean;
 }
 
@@ -143,6 +144,8 @@ async function traceRuns(
       }
     }
     const isLasting = written.some(({ position, isOverwritten }) => isOverwritten || position === "below");
+    // Others have built on this write, so the state before the last run still has it.
+    for (const each of written) each.hasLastingRevision ||= each.position === "below";
     const inRun = written.filter(({ position }) => position !== "below");
     for (const each of inRun) {
       each.position = "within";

@@ -78,6 +78,21 @@ test(
 );
 
 test(
+  "a key is a conflict if others have built on an earlier write of the author, who then wrote last",
+  withDeploy(async ({ deploy, other, rollBack, shop }) => {
+    const good = await other({ counter: 0 });
+    await deploy({ counter: 100 });
+    await other({ counter: 101 });
+    await deploy({ counter: 201 });
+    expect(await rollBack(good)).toMatchObject({
+      status: 1,
+      out: expect.stringContaining("conflict shop/counter"),
+    });
+    expect([(await rollBack(good, "--yes --partial")).status, await shop()]).toEqual([0, { counter: 101 }]);
+  }),
+);
+
+test(
   "an expiry is no write, and a key that had expired before the author's write is deleted",
   withDeploy(async ({ admin, as, sleep, deploy, rollBack, shop }) => {
     await admin.put("shop/b", "1");
@@ -145,7 +160,9 @@ function expectedAfter(initial, history, isPartial) {
   }
   const isWhole = (at) => Object.keys(history[at].changes).every((name) => runs.get(name)?.includes(at));
   for (let pass = 0; !isPartial && pass < history.length; pass++)
-    for (const [name, run] of runs) if (!run.every(isWhole)) runs.delete(name);
+    for (const name of runs.keys())
+      if (!history.every(({ isByAuthor, changes }, at) => !isByAuthor || !(name in changes) || isWhole(at)))
+        runs.delete(name);
   const reverted = [...runs].map(([name, [first]]) => [name, stateAt(first)[name]]);
   return { ...stateAt(history.length), ...Object.fromEntries(reverted) };
 }

@@ -329,7 +329,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     for (const name of ["Close", "Roll back the keys that start with otto/conf/"]) await tab.click(name);
     await tab.page.fill("[name=to]", `${good}`);
     await tab.page.fill("[name=author]", "root");
-    await tab.page.getByLabel("Also take back keys").check();
+    await tab.page.getByLabel("Take back each key").check();
     await tab.click("Preview");
     await tab.see(/1 to delete, 1 in conflict/, "dialog");
     await root.deleteRange({ prefix: "otto/conf/" });

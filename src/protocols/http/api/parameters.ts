@@ -86,9 +86,7 @@ export const parameters = {
   listed: whole("How many keys of each kind a dry run lists. Default: 20.", listRowsMax),
   previewed: whole("The revision of a dry run. A key that has changed since then is a conflict."),
   dryRun: flag("Only shows what would change."),
-  partial: flag(
-    "Also takes back the keys that share a revision with a conflict. Without it, an undo then gets 409.",
-  ),
+  partial: flag("Takes back all keys that others have not written last, even if that divides a transaction."),
   limit: whole(`The maximum number of rows. Default: ${listRowsDefault}.`, listRowsMax),
   depth: whole("How many levels of prefixes are listed. Default: 1.", usageDepthMax),
   keys: flag("Lists only the keys."),
