@@ -6,6 +6,7 @@
  * The lookup, the command and its record belong to one log entry. So of two entries with one key, every member applies the
  * first and answers the second from the table, whichever leaders appended them. An entry that is never committed leaves no
  * record and no effect. The guarantee ends when the record expires, after at least `idempotencyLifeMs` of lease time.
+ * A restored cluster and a promoted standby have no records.
  *
  * The records lie in batches, in the order of the log. A batch is one row of the store, and expires as a whole:
  *

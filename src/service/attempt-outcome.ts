@@ -1,8 +1,8 @@
 /**
  * Decides when the origin of a tagged write may send it again. See `TaggedWrites`.
  *
- * Only the leader of an attempt's term appends its tag, so each copy of that entry has the same term and index. The origin
- * has applied every entry that may have the tag in two cases:
+ * An attempt is transmitted once, and only the leader of its term appends it. So all entries with its tag have one term and
+ * one index. The origin has applied every entry that may have the tag in two cases:
  *
  * 1. It has applied an entry of a later term. The terms in a log never fall, so no entry of the attempt's term follows.
  * 2. The leader of the attempt's own term has closed the attempt, and the origin has applied the index that this leader
