@@ -86,7 +86,9 @@ export function eventJson(event: WatchEvent, encoding?: Encoding): object {
   json["type"] = type;
   json["revision"] = revision;
   if (previous !== undefined) json["previous"] = recordJson(key, previous, encoding);
-  return Object.assign(json, originJson(event));
+  return event.timeMs === undefined && event.user === undefined
+    ? json
+    : Object.assign(json, originJson(event));
 }
 
 export function permissionJson({ access, ...keys }: RolePermission, encoding?: Encoding): object {
