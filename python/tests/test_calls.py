@@ -322,3 +322,7 @@ def test_an_update_of_a_registration_outlasts_its_lease_and_a_refused_one_is_for
         revoke()
         assert until(lambda: db.get("shop/me")) == b"busy"
     assert db.get("shop/me") is None
+    with db.register("shop/me", "up") as me:
+        db.close()
+        with pytest.raises(kvraft.Error, match="closed"):
+            me.update("late")

@@ -366,8 +366,10 @@ class Registration:
         try:
             has_turn = await self._cluster.pool.enter(self._writers, ticket, deadline)
             while has_turn and now() < deadline:
+                if self._stopped.is_set:
+                    raise Error("The registration or its client is closed", "Closed", "not-done")
                 try:
-                    if self._stopped.is_set or await self._try_to_restore():
+                    if await self._try_to_restore():
                         return
                 except LeaseLost:
                     self._lease._end()

@@ -126,7 +126,8 @@ class Cache[V](Mapping[str, V]):
     @property
     def is_current(self) -> bool:
         """False after a stale start, during an outage, and after the end. A silent member is noticed within 18 s."""
-        return self._is_current and self._pid == os.getpid() and not self._cluster.is_closed
+        has_ended = self._end is not None or self._cluster.is_closed or self._pid != os.getpid()
+        return self._is_current and not has_ended
 
     def _check_readable(self) -> None:
         if not self._is_open:
@@ -168,6 +169,7 @@ class Cache[V](Mapping[str, V]):
         try:
             self._start()
         except BaseException:
+            self._close_watch()
             self._entry.release()
             raise
         self._is_open, self._shown = True, self._values
@@ -185,7 +187,7 @@ class Cache[V](Mapping[str, V]):
         patience = min(_LEADER_PATIENCE, self._cluster.timeout / 2) if self._may_start_stale else None
         while True:
             try:
-                return self._load(Request("GET", "/v1/kv", self._query), patience)
+                return self._connect(Request("GET", "/v1/kv", self._query), patience)
             except Compacted:
                 pass
             except Error as error:
@@ -197,14 +199,12 @@ class Cache[V](Mapping[str, V]):
 
     def _follow(self) -> None:
         end = Error("its thread or task has ended", "Closed", "not-done")
-        must_load = not self._is_current
+        reload = Request("GET", "/v1/kv", self._query, lane="starts", follows=True)
         try:
             while self._end is None:
                 try:
-                    # During an outage the cluster may be reverted, and reuse revisions. So no watch is resumed.
-                    if must_load:
-                        self._load(Request("GET", "/v1/kv", self._query, lane="starts", follows=True))
-                    must_load = True
+                    if self._watch is None:
+                        self._connect(reload, _LEADER_PATIENCE if self._is_current else None)
                     self._apply_changes()
                 except (NoAnswer, Error) as error:
                     if isinstance(error, Error) and error.code not in _CURED_BY_A_LOAD:
@@ -220,20 +220,29 @@ class Cache[V](Mapping[str, V]):
         finally:
             self._stop(end)
 
+    def _connect(self, request: Request, timeout: float | None) -> None:
+        """During an outage the cluster may be reverted, and reuse revisions. So each watch follows a load of its own."""
+        self._load(request, timeout)
+        self._watch = Watch(self._cluster, self._query, self._revision, resumes=False).__enter__()
+        self._is_current = True
+
     def _apply_changes(self) -> None:
         """Returns when the watch is closed."""
-        with Watch(self._cluster, self._query, self._revision, resumes=False) as watch:
-            self._watch = watch
-            while self._end is None and (change := watch._next_change()) is not None:
+        assert self._watch is not None
+        try:
+            while self._end is None and (change := self._watch._next_change()) is not None:
                 self._apply(change)
+        finally:
+            self._close_watch()
+            self._watch = None
 
     def _close_watch(self) -> None:
-        if self._watch is not None:
-            self._watch.close()
+        if (watch := self._watch) is not None:
+            watch.close()
 
     def _stop(self, end: Error) -> None:
         with self._lock:
-            self._end, self._is_current, self._shown = self._end or end, False, _HIDDEN
+            self._end, self._shown = self._end or end, _HIDDEN
         _following.pop(id(self), None)
         self._close_watch()
         self._changed.set()
@@ -252,7 +261,6 @@ class Cache[V](Mapping[str, V]):
                 values[name] = decoded
         with self._lock:
             self._stored, self._values = stored, values
-            self._is_current = self._end is None and not request.is_stale
             self._show(scan.revision, size)
 
     def _apply(self, change: Change) -> None:

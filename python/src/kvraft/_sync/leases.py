@@ -367,8 +367,10 @@ class Registration:
         try:
             has_turn = self._cluster.pool.enter(self._writers, ticket, deadline)
             while has_turn and now() < deadline:
+                if self._stopped.is_set:
+                    raise Error("The registration or its client is closed", "Closed", "not-done")
                 try:
-                    if self._stopped.is_set or self._try_to_restore():
+                    if self._try_to_restore():
                         return
                 except LeaseLost:
                     self._lease._end()
