@@ -42,6 +42,7 @@ bench-cold: export KVRAFT_BINARY = dist/bytecode/kvraft
 # Their clients run on Node.js.
 bench-everyday bench-transact: dist/.library
 
+bench-python-calls: $(PYTHON_TOOLS)/.installed
 bench-python: $(PYTHON_TOOLS)/.bench-installed
 $(PYTHON_TOOLS)/.bench-installed: $(PYTHON_TOOLS)/.installed
 	$(PYTHON_TOOLS)/pip install --quiet --disable-pip-version-check --group python/pyproject.toml:bench
