@@ -4,9 +4,9 @@ import type { ClientCore } from "../../client/client-core.ts";
 import type { ClientUrl } from "../../client/client-url.ts";
 import { statusThroughMember } from "../../client/cluster/status-through-member.ts";
 import type { KVClient } from "../../client/kv-client.ts";
-import { hasCode } from "../../client/kv-error.ts";
+import { readChangeOrigin } from "../../client/reads/change-origin.ts";
 import { readUsers } from "../../client/users/user-calls.ts";
-import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import type { ChangeOrigin } from "../../wire/history/origin.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import { unauthenticated } from "./authorization.ts";
@@ -93,21 +93,8 @@ export class ClientHost implements HttpHost {
     return calls.ask("read the figures", adminCalls.figures, undefined, {}, { parse: JSON.parse });
   }
 
-  async originOf({ client }: HostCall, key: Bytes, revision: number): Promise<ChangeOrigin> {
-    const range = { start: key, end: concatBytes([key, Uint8Array.of(0)]) };
-    try {
-      for await (const { timeMs, user } of client.changes({
-        ...range,
-        since: revision - 1,
-        revision,
-        limit: 1,
-      }))
-        return { ...(timeMs !== undefined && { timeMs }), ...(user !== undefined && { user }) };
-    } catch (error) {
-      // The oldest version of a key outlasts the events of its revision.
-      if (!hasCode(error, "ErrCompacted")) throw error;
-    }
-    return {};
+  originOf({ client }: HostCall, key: Bytes, revision: number): Promise<ChangeOrigin> {
+    return readChangeOrigin(client, key, revision);
   }
 
   close(): void {}

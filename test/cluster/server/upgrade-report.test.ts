@@ -30,6 +30,12 @@ test("a member names exactly the given settings that the oldest release of its l
   expect(newSettingsOf("backup: {to: backups}")).toEqual([]);
 });
 
+test("an open server names protocols if its main port speaks one that has no port of its own", () => {
+  using _known = since(serverSettings.protocols, minSupportedRelease);
+  expect(newSettingsOf("protocols: [native, http]")).toEqual(["protocols"]);
+  expect(newSettingsOf("protocols: [native, http]\nhttp: 8001")).toEqual([]);
+});
+
 test("a site that logs in with the cluster key needs a URL before a rollback", () => {
   const site = (more: string) => `secure: true\nclusterKey: k\nstandby: {of: 'kvraft://other:1'${more}}`;
   expect(reportOf(site("")).missingSettings).toEqual(["standby.urlFile"]);

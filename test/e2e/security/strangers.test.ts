@@ -61,7 +61,10 @@ describe("what is no frame of ours closes the connection with one line", () => {
       await isCutOff(/Closed the connection from 127\.0\.0\.1:\d+: /, garbage());
       await isCutOff(/Closed the connection from 127\.0\.0\.1:\d+: /, hello(), garbage());
     }
-    await isCutOff(/Refused the connection.*it speaks HTTP/, Buffer.from("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"));
+    await isCutOff(
+      /Refused the connection.*it speaks HTTP/,
+      Buffer.from("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+    );
   });
 
   test("oversized frames", async () => {

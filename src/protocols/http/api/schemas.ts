@@ -87,7 +87,12 @@ export const schemas = {
   Lease: open({ id: leaseId, ttlMs: whole }, { remainingMs: whole, keyCount: whole, keys }),
   Leases: open({ leases: listOf(named("Lease")), more: truth }),
   Locks: open({
-    locks: listOf(open({ holder: named("Record"), waiters: records }, bytes("name"))),
+    locks: listOf(
+      open(
+        { holder: named("Record"), waiters: records },
+        { ...bytes("name"), user: text, since: record.expires },
+      ),
+    ),
     more: truth,
   }),
   HeldLock: open({ fence: whole }, bytes("key")),
