@@ -32,8 +32,8 @@ test("a member names exactly the given settings that the oldest release of its l
 
 test("an open server names protocols if its main port speaks one that has no port of its own", () => {
   using _known = since(serverSettings.protocols, minSupportedRelease);
-  expect(newSettingsOf("protocols: [native, http]")).toEqual(["protocols"]);
-  expect(newSettingsOf("protocols: [native, http]\nhttp: 8001")).toEqual([]);
+  expect(newSettingsOf("listen: 127.0.0.1:5001\nprotocols: [native, http]")).toEqual(["protocols"]);
+  expect(newSettingsOf("listen: 127.0.0.1:5001\nprotocols: [native, http]\nhttp: 8001")).toEqual([]);
 });
 
 test("a site that logs in with the cluster key needs a URL before a rollback", () => {
