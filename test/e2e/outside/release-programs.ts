@@ -10,6 +10,7 @@ const root = join(import.meta.dir, "../../..");
 /** The releases that work together with this one. */
 export const released: Readonly<Record<string, { commit: string; level: number }>> = {
   "0.16.0": { commit: "c7413aa0247330a973bea7127b9183cca3123173", level: 9 },
+  "0.17.0": { commit: "8e7845a335f8ec92be9fe1fc7b7da5e318d226ec", level: 10 },
 };
 
 /** The last release below the floor. This build refuses its members and clients, and opens its data. */
@@ -87,5 +88,8 @@ export async function underRelease(version: string) {
 
 export const previousRelease = Object.keys(released).at(-1)!;
 
-/** The setting with which a new cluster of this build begins at the level of the previous release, as an upgraded one has it. */
-export const notFinalized = { levelMax: released[previousRelease]!.level };
+/** The oldest release that works together with this one. Its level is lower, so an upgrade from it must be finalized. */
+export const floorRelease = Object.keys(released)[0]!;
+
+/** The setting with which a new cluster of this build begins at the level of that release, as an upgraded one has it. */
+export const notFinalized = { levelMax: released[floorRelease]!.level };

@@ -51,7 +51,8 @@ export const schemas = {
       { oldestRevision: whole, revision: whole, branch: oneOf("then", "else") },
     ),
   }),
-  Done: open({ ok: truth }),
+  // Only a new user can get a URL. A schema of its own would rename a type of the generated clients.
+  Done: open({ ok: truth }, { url: text }),
   Revision: open({ revision: whole }),
   Record: open({}, record),
   RecordList: open(
@@ -192,7 +193,6 @@ export const schemas = {
     ),
   }),
   NewUser: closed({ name: text, password: Type.Optional(text), url: Type.Optional(truth) }),
-  AddedUser: open({ ok: truth }, { url: text }),
   Password: closed({ password: text }),
   OwnPassword: closed({ present: text, password: text }),
   Roles: open({ roles: listOf(open({ name: text, permissions: listOf(named("Permission")) })) }),

@@ -72,7 +72,6 @@ export const userRoutes: readonly Route[] = [
       name: "addUser",
       summary: "Add a user. With url, draw its password, and answer with a URL for KVRAFT_URL",
       body: "NewUser",
-      responses: { 200: "AddedUser" },
     },
     addUser,
   ),
@@ -180,10 +179,7 @@ function ownLoginOfCommand(): HttpError {
 }
 
 /** Makes a route that changes users or roles. The client library's TypeError for invalid input becomes status 400. */
-function change(
-  route: Omit<Route, "responses" | "answer"> & Partial<Pick<Route, "responses">>,
-  run: (call: ApiCall) => Promise<unknown>,
-): Route {
+function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall) => Promise<unknown>): Route {
   const answer = async (call: ApiCall) => {
     const fields = await run(call).catch((error: unknown) => {
       throw error instanceof TypeError ? new HttpError(400, "BadRequest", error.message) : error;
@@ -192,7 +188,7 @@ function change(
   };
   // The fingerprint of a request is a fast hash, which would weaken the slow hash of a password.
   const hasPassword = route.body === "NewUser" || route.body === "Password" || route.body === "OwnPassword";
-  return { responses: { 200: "Done" }, ...route, isOneCommand: !hasPassword, answer };
+  return { ...route, isOneCommand: !hasPassword, responses: { 200: "Done" }, answer };
 }
 
 async function bodyOf<Schema extends TObject>(

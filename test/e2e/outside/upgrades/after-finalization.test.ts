@@ -9,7 +9,7 @@ import { until } from "../../../support/wait.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
 import { buildNextRelease, keyOfNewKind } from "../../upgrades/next-release.ts";
-import { previousRelease, programOf } from "../release-programs.ts";
+import { floorRelease, programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
@@ -86,7 +86,7 @@ async function expectRestored(program, cluster): Promise<void> {
 test("the earlier releases take over the data of the next one, until that has data which they do not know", async () => {
   const next = await buildNextRelease();
   await using cluster = await startFilled(next);
-  const programs = [binary, await programOf(previousRelease)];
+  const programs = [binary, await programOf(floorRelease)];
   for (const program of programs) await expectRestored(program, cluster);
 
   const own = await saveWith(next, cluster);
@@ -108,5 +108,5 @@ test("the earlier releases take over the data of the next one, until that has da
 
 test("the previous release takes over today's data", async () => {
   await using cluster = await startFilled(binary);
-  await expectRestored(await programOf(previousRelease), cluster);
+  await expectRestored(await programOf(floorRelease), cluster);
 }, 600_000);

@@ -4,14 +4,11 @@ import { afterAll, expect, test } from "bun:test";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { $ } from "bun";
-import { needClone } from "../../../support/checkout.ts";
 import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { root } from "../../page-shell.ts";
+import { commitOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
-
-/** Release 0.17.0, the last one that resolves the cluster by other code. */
-const commit = "8e7845a335f8ec92be9fe1fc7b7da5e318d226ec";
 
 const isUnnamed = ({ input }) => ["nothing", "--cacert and --user"].includes(input);
 const isNewlyRefused = (row) => isUnnamed(row) && row.now === "refused";
@@ -33,7 +30,7 @@ const differences = {
 };
 
 async function rowsOfAllCombinations() {
-  needClone("read kvraft 0.17.0 from git's history");
+  const commit = commitOf("0.17.0");
   const sources = temporaryDirectory();
   await $`git -C ${root} archive ${commit} src package.json | tar -C ${sources} -x`;
   symlinkSync(join(root, "node_modules"), join(sources, "node_modules"));

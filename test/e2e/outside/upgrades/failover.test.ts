@@ -11,7 +11,7 @@ import {
   startAll,
   startPair,
 } from "../../standby/sites.ts";
-import { notFinalized, previousRelease, programOf, retiredRelease } from "../release-programs.ts";
+import { floorRelease, notFinalized, programOf, retiredRelease } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
@@ -27,7 +27,7 @@ test("a successor that has gone back to the previous release keeps the mark, and
   await using pair = await startPair({}, { settings: notFinalized });
   pair.isCut = true;
   await pair.atStandby.standby.promote({ force: true });
-  await restartWith(pair.standby, await programOf(previousRelease));
+  await restartWith(pair.standby, await programOf(floorRelease));
   pair.isCut = false;
   await awaitFence(pair.source);
 });
@@ -45,7 +45,7 @@ test("a primary that restarts yields to the unmarked promotion that 0.15.0 has s
 });
 
 test("a split brain that a primary of 0.15.0 has reported stays after its upgrade", async () => {
-  const [source, standby] = [await programOf(retiredRelease), await programOf(previousRelease)];
+  const [source, standby] = [await programOf(retiredRelease), await programOf(floorRelease)];
   await using pair = await startPair({ source, standby });
   expect(await promoteBehindCut(pair)).toMatchObject({ code: 0 });
   await awaitTrouble(pair.source, "two primaries");
@@ -56,7 +56,7 @@ test("a split brain that a primary of 0.15.0 has reported stays after its upgrad
 
 test("a primary of the previous release that restarts yields to a failover, and not to a drill", async () => {
   for (const flag of ["--failover", "--drill"]) {
-    await using pair = await startPair({ source: await programOf(previousRelease) });
+    await using pair = await startPair({ source: await programOf(floorRelease) });
     await killAll(pair.source);
     expect(await promoteBehindCut(pair, flag)).toMatchObject({ code: 0 });
     startAll(pair.source);

@@ -6,12 +6,12 @@ import { binary } from "../../../support/processes/binary.ts";
 import { Cluster } from "../../../support/processes/cluster.ts";
 import { cleanUp } from "../../../support/processes/processes.ts";
 import { until } from "../../../support/wait.ts";
-import { previousRelease, programOf, retiredRelease } from "../release-programs.ts";
+import { floorRelease, programOf, retiredRelease } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
-const [retired, previous] = [await programOf(retiredRelease), await programOf(previousRelease)];
-const tooOld = `is too old; upgrade it to ${previousRelease} or later`;
+const [retired, previous] = [await programOf(retiredRelease), await programOf(floorRelease)];
+const tooOld = `is too old; upgrade it to ${floorRelease} or later`;
 
 async function startRetired(): Promise<Cluster> {
   const cluster = new Cluster();
@@ -45,13 +45,13 @@ test("a cluster that was never finalized is upgraded, rolled back, and finalized
   await restart(cluster, [0], binary);
   expect(await notesOf(cluster)).toMatch(
     new RegExp(
-      `remaining members: .*\nrollback: possible to ${previousRelease}, until the upgrade is finalized\n`,
+      `remaining members: .*\nrollback: possible to ${floorRelease}, until the upgrade is finalized\n`,
     ),
   );
   await restart(cluster, [1, 2], binary);
   expect(await notesOf(cluster)).toMatch(
     new RegExp(
-      `level: ${minClusterLevel};.* to ${supportedLevel}\nrollback: possible to ${previousRelease}, until 2`,
+      `level: ${minClusterLevel};.* to ${supportedLevel}\nrollback: possible to ${floorRelease}, until 2`,
     ),
   );
   const patiently = ["--timeout", "60s"];

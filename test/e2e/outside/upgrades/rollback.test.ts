@@ -11,7 +11,7 @@ import { until } from "../../../support/wait.ts";
 import { planMembers } from "../../etcd/as-etcd.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "../../recovery/members.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
-import { notFinalized, previousRelease, programOf, underRelease } from "../release-programs.ts";
+import { floorRelease, notFinalized, programOf, underRelease } from "../release-programs.ts";
 import { RealEtcd } from "../standby/real-etcd.ts";
 import { EtcdStandby, quick, recordAt } from "../standby/standbys.ts";
 
@@ -51,7 +51,7 @@ const ways = {
   "in place of": (backup, data) => $`rm -r ${data}/member && cp -r ${backup}/a.etcd/member ${data}`,
 };
 
-describe.each([previousRelease])("with %s", async (oldVersion) => {
+describe.each([floorRelease])("with %s", async (oldVersion) => {
   const old = await programOf(oldVersion);
   const underOld = await underRelease(oldVersion);
 

@@ -14,7 +14,7 @@ import {
   Sites,
   startAll,
 } from "../../standby/sites.ts";
-import { notFinalized, previousRelease, programOf } from "../release-programs.ts";
+import { floorRelease, notFinalized, programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
@@ -30,7 +30,7 @@ async function restartWith(cluster, program): Promise<void> {
 describe.each(["source", "standby"])("with the previous release as the %s", (older) => {
   async function startSites() {
     const sites = new Sites({ settings: notFinalized });
-    for (const server of sites[older].servers) server.binary = await programOf(previousRelease);
+    for (const server of sites[older].servers) server.binary = await programOf(floorRelease);
     const clients = await sites.start();
     nameSource(sites.source, sites.standby);
     await killAll(sites.source);
@@ -49,7 +49,7 @@ describe.each(["source", "standby"])("with the previous release as the %s", (old
       await awaitFollowing(source);
       await promote(source);
       for (const site of round === 1 ? [source, standby] : [])
-        await restartWith(site, await programOf(previousRelease));
+        await restartWith(site, await programOf(floorRelease));
     }
     await awaitFollowing(standby);
     expect(await recordsOf(atStandby)).toHaveLength(5);
@@ -60,7 +60,7 @@ describe.each(["source", "standby"])("with the previous release as the %s", (old
 test("a source does not finalize by itself while a standby of the previous release follows it", async () => {
   await using sites = new Sites({ settings: { upgrade: { finalizeAfter: "8s" } } }, {});
   const { source, standby } = sites;
-  for (const site of [source, standby]) site.servers[0].binary = await programOf(previousRelease);
+  for (const site of [source, standby]) site.servers[0].binary = await programOf(floorRelease);
   const { atSource } = await sites.start();
   await restartWith(source, binary);
   await awaitFollowing(standby);
@@ -73,7 +73,7 @@ test("a source does not finalize by itself while a standby of the previous relea
 test("members of both releases agree on the state of a cluster that has noted its promotion", async () => {
   await using sites = new Sites({ settings: notFinalized }, { nodes: 3, limits: { agreementEntries: 16 } });
   const { standby } = sites;
-  standby.servers[2].binary = await programOf(previousRelease);
+  standby.servers[2].binary = await programOf(floorRelease);
   const { atStandby } = await sites.start();
   const [first, , older] = await atStandby.status();
   await atStandby.transferLeadership(first.nodeId);
@@ -91,7 +91,7 @@ test.each(["standby", "source"])(
     const to = temporaryDirectory();
     await using sites = new Sites({ settings: { backup: { to, continuous: "200ms" } } }, {});
     const { source, standby } = sites;
-    for (const site of [source, standby]) site.servers[0].binary = await programOf(previousRelease);
+    for (const site of [source, standby]) site.servers[0].binary = await programOf(floorRelease);
     const { atSource, atStandby } = await sites.start();
     const levels = async () => [(await atSource.status())[0].level, (await atStandby.status())[0].level];
     const write = async (key) => {

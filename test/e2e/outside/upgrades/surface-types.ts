@@ -44,15 +44,12 @@ export async function packageOf(version: string): Promise<string> {
   return directory;
 }
 
-/**
- * Returns what the package in `newDirectory` has removed or changed, and the number of compared exports. `withdrawn` has
- * the members of each class that it may lack.
- */
-export function comparePackages(oldDirectory: string, newDirectory: string, withdrawn = {}) {
+/** Returns what the package in `newDirectory` has removed or changed, and the number of compared exports. */
+export function comparePackages(oldDirectory: string, newDirectory: string) {
   const [oldEntries, newEntries] = [oldDirectory, newDirectory].map(entriesOf);
   const options = { strict: true, module: ts.ModuleKind.NodeNext, lib: ["lib.esnext.d.ts"], types: [] };
   const program = ts.createProgram([...oldEntries.values(), ...newEntries.values()], options);
-  const comparison = new Comparison(program.getTypeChecker(), withdrawn);
+  const comparison = new Comparison(program.getTypeChecker());
   const breaks = [];
   let exportCount = 0;
   for (const [entry, file] of oldEntries) {
@@ -108,10 +105,7 @@ class Comparison {
   readonly #checker;
   readonly #results = new Map<string, string[]>();
 
-  readonly #withdrawn;
-
-  constructor(checker, withdrawn) {
-    this.#withdrawn = withdrawn;
+  constructor(checker) {
     this.#checker = checker;
   }
 
@@ -165,13 +159,7 @@ class Comparison {
     // Applications get the instances of a class from the library, also those that they pass back.
     const isSupplied = isInput && !old.isClass();
     for (const [name, member] of before)
-      if (!this.#withdrawn[member.declarations?.[0].parent.name?.text]?.includes(name))
-        yield* this.breaks(
-          this.#typeOf(member),
-          this.#typeOf(after.get(name)),
-          `${path}.${name}`,
-          isSupplied,
-        );
+      yield* this.breaks(this.#typeOf(member), this.#typeOf(after.get(name)), `${path}.${name}`, isSupplied);
     for (const [name, member] of after)
       if (isSupplied && !before.has(name) && !isOptional(member)) yield `${path}.${name} is now required`;
   }

@@ -12,6 +12,9 @@ import { comparePackages, packageOf } from "./surface-types.ts";
 
 afterAll(cleanUp);
 
+/** The parameter also takes times now, which no pattern describes. */
+const widened = /^OpenAPI paths \/v1\/rollback post parameters\[to\] schema pattern/;
+
 describe(`the binary keeps from ${previousRelease}`, () => {
   let old: Set<string>;
   let current: Set<string>;
@@ -33,36 +36,16 @@ describe(`the binary keeps from ${previousRelease}`, () => {
     ["metric", 50],
   ])("each fact of the kind %s", (kind, countMin) => {
     const facts = [...old].filter((fact) => fact.startsWith(`${kind} `));
-    expect(facts.filter((fact) => !current.has(fact))).toEqual([]);
+    expect(facts.filter((fact) => !current.has(fact) && !widened.test(fact))).toEqual([]);
     expect(facts.length).toBeGreaterThanOrEqual(countMin);
   });
 });
 
 /** The changelog has an upgrade step for each of these. */
-const intendedBreaks = [
-  ...["address", "env", "hello", "options"].map((name) => `kvraft: ClientEnd(${name}) is removed`),
-  "kvraft: clientEndsOf(env) is no longer { readonly clock: Clock; readonly net: Dialer; readonly holder?: (() => string) | undefined; }",
-  "kvraft: makeKVClient(options).env.net.connect is removed",
-  "kvraft: type ClientEnv.net.connect is removed",
-  "kvraft: makeKVClient().namespace().collection().modify(options).ttlMs is no longer number",
-  "kvraft: type ModifiedLifetime.ttlMs is no longer number",
-];
-const withdrawnMembers = {
-  ClientEnd: [
-    ...["abandonLeaderCalls", "beginMessage", "call", "check", "connect", "credentials"],
-    ...["credentialsProblem", "disconnect", "endMessage", "expectCluster", "flush", "gate"],
-    ...["hasWrongCredentials", "helloReply", "isClosed", "isForeign", "isPortClosed", "isReady"],
-    ...["isUsed", "measure", "onSilent", "queuedBytes", "release", "request"],
-    ...["send", "serverTimeMs", "servers", "serversAtMs", "twin", "useCredentials"],
-    ...["wantedClusterId"],
-  ],
-  Comparison: ["asked"],
-  Operation: ["asked", "prefix", "resultOf"],
-  ReadyTransaction: ["asked", "parts", "resultOf"],
-};
+const intendedBreaks = [];
 
 test(`the library keeps the exports of ${previousRelease}, and their types`, async () => {
-  const { breaks, exportCount } = comparePackages(await packageOf(previousRelease), root, withdrawnMembers);
+  const { breaks, exportCount } = comparePackages(await packageOf(previousRelease), root);
   expect(breaks.sort()).toEqual(intendedBreaks.toSorted());
   expect(exportCount).toBeGreaterThan(100);
 });
