@@ -14,8 +14,12 @@ function reportOf(lines: string) {
 
 /** Lets a setting count as one that `version` has added. */
 function since(row: object, version: string): Disposable {
+  const before = Reflect.get(row, "since");
   Object.assign(row, { since: version });
-  return { [Symbol.dispose]: () => Reflect.deleteProperty(row, "since") };
+  return {
+    [Symbol.dispose]: () =>
+      before ? Reflect.set(row, "since", before) : Reflect.deleteProperty(row, "since"),
+  };
 }
 
 test("a member names exactly the given settings that the oldest release of its level refuses", () => {
