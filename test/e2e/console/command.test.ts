@@ -233,7 +233,9 @@ describe.skipIf(chromiumPath === null)("kvraft console", () => {
     await small.servers[gone].stop();
     await tab.see("1 of 1 healthy", "header");
     await until("one row", async () => (await tab.textsOf("[aria-label=Members] tbody tr")).length === 1);
-    expect((await small.cli(["status"])).stdout).toMatch(new RegExp(`^${small.address(gone)} +unlisted`, "m"));
+    expect((await small.cli(["status"])).stdout).toMatch(
+      new RegExp(`^${small.address(gone)} +unlisted`, "m"),
+    );
   });
 
   test("keeps a watch through a failover, and reads stale data without a quorum", async () => {

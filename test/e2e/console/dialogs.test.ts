@@ -9,7 +9,9 @@ import { OpenConsole } from "./open-console.ts";
 describe.skipIf(chromiumPath === null)("dialogs of the console", () => {
   const site = new OpenConsole();
   const putMany = (prefix: string, length: number) =>
-    site.client.batch(Array.from({ length }, (_, at) => ({ type: "put", key: prefix + (100 + at), value: "1" })));
+    site.client.batch(
+      Array.from({ length }, (_, at) => ({ type: "put", key: prefix + (100 + at), value: "1" })),
+    );
 
   test("Roll back counts each kind, lists all keys on request, and says of no missing key that it stays", async () => {
     const lease = await site.client.leases.grant({ ttlMs: 600_000 });

@@ -22,7 +22,9 @@ async function editAtRandom(page: Page, prng: Prng): Promise<void> {
   await page.keyboard.press("Control+Home");
   if (kind === "keys")
     for (let left = 4; left > 0; left--)
-      await page.keyboard.press(prng.pick(["End", "ArrowDown", "ArrowRight", "Shift+End", "Shift+ArrowRight"]));
+      await page.keyboard.press(
+        prng.pick(["End", "ArrowDown", "ArrowRight", "Shift+End", "Shift+ArrowRight"]),
+      );
   else if (kind === "drag") {
     await page.mouse.move(...(await point()));
     await page.mouse.down();

@@ -83,7 +83,7 @@ test("every link between the pages leads to a file", () => {
   const broken = all.flatMap((page) =>
     [
       ...textOf(page)
-        .replaceAll(/```go\n.*?```/gs, "")
+        .replaceAll(/```(go|python)\n.*?```/gs, "")
         .matchAll(/\]\(([^)#\s]+)[^)]*\)/g),
     ]
       .map(([, target]) => target!)
