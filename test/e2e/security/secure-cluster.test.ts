@@ -1,5 +1,6 @@
 // Goal: one key secures a cluster, and a machine without credentials gets nothing from it.
 import { afterAll, describe, expect, test } from "bun:test";
+import { protocolsAdvice } from "../../../src/config/main-port.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { canMakeMachines } from "../stock/machines.ts";
 import { secret, secureMachines, whatStrangerGets } from "./secure-machines.ts";
@@ -292,14 +293,16 @@ describe.skipIf(!canMakeMachines)("without secure: true", () => {
     db1.write("kvraft.yml", "servers: [db1]\nlisten: 0.0.0.0:5001\nhttp: 8001\netcd: 2379\nsecure: false\n");
     await db1.start();
     await db1.run(`kvraft put secret ${secret} ${patiently}`);
-    const curl = "curl -s -m 10 -o /dev/null -w %{http_code}";
-    for (const request of [
-      "/v1/kv/secret",
-      "/version",
-      "/v3/kv/put -d {}",
-      "/version --http2-prior-knowledge",
-    ])
-      expect(await stranger.run(`${curl} http://db1:5001${request}; echo`)).toBe("000\n");
+    const ask = (request: string) =>
+      stranger.run(`curl -s -m 10 -w %{http_code} http://db1:5001${request}; echo`);
+    const error = {
+      code: "NoPath",
+      message: `This port does not speak HTTP; ${protocolsAdvice}`,
+      outcome: "refused",
+    };
+    for (const request of ["/v1/kv/secret", "/version", "/v3/kv/put -d {}"])
+      expect(await ask(request)).toBe(`${JSON.stringify({ error })}\n404\n`);
+    expect(await ask("/version --http2-prior-knowledge")).toBe("000\n");
   }, 60_000);
 
   test("a name below localhost counts as loopback only where it leads there", async () => {
