@@ -1,5 +1,6 @@
 """What both forms share: an answer, the ways to get none, the limits of a wait, and the clock."""
 
+import errno
 import json
 import socket
 import sys
@@ -40,6 +41,16 @@ class TimedOut(NoAnswer):
 
 class Unusable(NoAnswer):
     """The server's certificate, protocol or cluster is wrong, so waiting does not help."""
+
+
+class NoSocket(NoAnswer):
+    """This machine has no descriptor or no memory for a connection, which says nothing about the server."""
+
+
+def failure_of(error: BaseException) -> NoAnswer:
+    reraise_from_handler(error)
+    is_local = isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS)
+    return (NoSocket if is_local else NoAnswer)(error)
 
 
 NOT_HTTP = (

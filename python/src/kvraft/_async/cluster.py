@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import NoReturn
 
 from .._errors import Error
-from .._http import Limits, NoAnswer, Response, TimedOut, Unusable, now
+from .._http import Limits, NoAnswer, NoSocket, Response, TimedOut, Unusable, now
 from .._session import Session
 from .._url import Url
 from .._values import Query, json_bytes
@@ -195,6 +195,8 @@ class Cluster:
         except BaseException as failure:
             if connection is not None and connection is not call.waiting:
                 connection.close()
+            if isinstance(failure, NoSocket):
+                raise
             if isinstance(failure, NoAnswer) and now() < call.deadline:
                 # A search replaces all connections, which would only add to the load of a busy server that is alone.
                 is_alone = isinstance(failure, _Busy) and len(self.router.servers) == 1

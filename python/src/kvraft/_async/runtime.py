@@ -8,7 +8,7 @@ import socket
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Any, cast
 
-from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, reraise_from_handler, tune
+from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, failure_of, reraise_from_handler, tune
 from .._url import Server
 
 Cancelled = asyncio.CancelledError
@@ -130,9 +130,8 @@ class Socket(asyncio.Protocol):
 
     def connection_lost(self, error: BaseException | None) -> None:
         try:
-            if error is not None:
-                reraise_from_handler(error)
-            self._failure = self._failure or NoAnswer(error or "it has closed the connection")
+            failure = NoAnswer("it has closed the connection") if error is None else failure_of(error)
+            self._failure = self._failure or failure
         except Exception as raised:
             self._failure = raised
         self.close()

@@ -11,7 +11,7 @@ import socket
 import threading
 from collections.abc import Callable
 
-from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, now, reraise_from_handler, tune
+from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, failure_of, now, reraise_from_handler, tune
 from .._url import Server
 
 _CONNECT_SLICE = 0.05
@@ -26,8 +26,7 @@ def _failure_of(error: OSError) -> NoAnswer:
     # The errors of a socket that never blocks all have a number.
     if error.errno is None:
         raise error
-    reraise_from_handler(error)
-    return NoAnswer(error)
+    return failure_of(error)
 
 
 def resolve(server: Server, timeout: float) -> list[Address]:
