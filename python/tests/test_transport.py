@@ -1,11 +1,16 @@
 """The client in a process that lacks descriptors or a resolver, is interrupted, becomes a daemon, or ends."""
 
+import asyncio
 import errno
 import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from conftest import PATIENCE, Servers, free_port, until
 
 import kvraft
+import kvraft.aio
 
 
 def test_a_lack_of_descriptors_leaves_the_open_connections_in_use(db, monkeypatch):
@@ -23,3 +28,94 @@ def test_a_lack_of_descriptors_leaves_the_open_connections_in_use(db, monkeypatc
         pool.keep(busy)
         db._cluster.timeout = 10
         assert db.get("shop/a") == b"1"
+
+
+@pytest.fixture(scope="module")
+def port(tmp_path_factory):
+    port = free_port()
+    http = {"listen": f"127.0.0.1:{port}", "allowWrites": True, "hosts": ["db.test", "slow.test"]}
+    with Servers(tmp_path_factory.mktemp("open"), 1, secure=False, http=http):
+        with kvraft.connect(f"http://127.0.0.1:{port}", timeout=PATIENCE) as db:
+            db.put("a", "1")
+        yield port
+
+
+class Resolver:
+    """Answers with the loopback address, or with `error`. Each lookup of slow.test first waits for a permit."""
+
+    def __init__(self):
+        self.error, self.permits, self.lookups = None, threading.Semaphore(0), 0
+        self.look_up = socket.getaddrinfo
+
+    def __call__(self, host, *given, **named):
+        if host.endswith(".test") and not named.get("flags"):
+            self.lookups += 1
+            if host == "slow.test":
+                assert self.permits.acquire(timeout=10), "the client has waited for the lookup"
+            if self.error:
+                raise socket.gaierror(self.error, "No address")
+            host = "127.0.0.1"
+        return self.look_up(host, *given, **named)
+
+
+@pytest.fixture
+def resolver(monkeypatch):
+    monkeypatch.setattr(socket, "getaddrinfo", resolver := Resolver())
+    yield resolver
+    resolver.permits.release(100)
+
+
+def get_after_a_search(db):
+    db._cluster.router.route = None
+    return db.get("a")
+
+
+def test_a_lookup_that_hangs_delays_no_other_server(connect, port, resolver):
+    assert connect(f"http://slow.test:{port},db.test:{port}").get("a") == b"1"
+
+
+def test_a_lookup_outlasts_its_call_and_its_late_answer_is_used(connect, port, resolver):
+    db = connect(f"http://slow.test:{port}", timeout=0.2)
+    for _ in range(2):
+        with pytest.raises(kvraft.Error, match="timed out"):
+            db.get("a")
+    assert until(lambda: resolver.lookups) == 1
+    resolver.permits.release()
+    db._cluster.timeout = 8
+    assert [db.get("a"), get_after_a_search(db)] == [b"1", b"1"]
+
+
+def test_the_last_addresses_serve_while_the_resolver_fails_but_not_after_it_has_answered(
+    connect, port, resolver
+):
+    db = connect(f"http://db.test:{port}", timeout=10)
+    db.get("a")
+    resolver.error = socket.EAI_AGAIN
+    assert get_after_a_search(db) == b"1"
+    db._cluster.timeout = 0.1
+
+    def fails_with(text):
+        try:
+            get_after_a_search(db)
+        except kvraft.Error as error:
+            return text in str(error)
+
+    resolver.error = socket.EAI_NONAME
+    until(lambda: fails_with("No address"))
+    resolver.error, db._cluster.timeout = None, 10
+    assert get_after_a_search(db) == b"1"
+
+
+def test_a_lookup_needs_no_thread_of_the_executor(port, resolver):
+    async def main():
+        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
+        done = threading.Event()
+        job = asyncio.get_running_loop().run_in_executor(None, done.wait)
+        try:
+            async with kvraft.aio.connect(f"http://db.test:{port}", timeout=10) as db:
+                return await db.get("a")
+        finally:
+            done.set()
+            await job
+
+    assert asyncio.run(main()) == b"1"

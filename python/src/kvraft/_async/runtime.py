@@ -4,30 +4,14 @@ import asyncio
 import contextlib
 import math
 import os
-import socket
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Any, cast
 
-from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, failure_of, reraise_from_handler, tune
-from .._url import Server
+from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, failure_of, tune
 
 Cancelled = asyncio.CancelledError
 
 _UNREAD_BYTES_MAX = 256 * 1024
-
-
-async def resolve(server: Server, timeout: float) -> list[Address]:
-    try:
-        try:
-            # An IP address needs no thread of the loop's executor, which the program may keep busy.
-            found = socket.getaddrinfo(*server, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
-        except socket.gaierror:
-            async with asyncio.timeout(timeout):
-                found = await asyncio.get_running_loop().getaddrinfo(*server, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError) as error:
-        reraise_from_handler(error)
-        raise (TimedOut() if isinstance(error, TimeoutError) else NoAnswer(error)) from None
-    return [each[4] for each in found]
 
 
 def _settle(future: asyncio.Future[bool], result: bool) -> None:

@@ -9,8 +9,10 @@ import ssl
 from typing import Literal
 
 from .._http import Limits, NoAnswer, now
+from .._url import Server
 from .._wire import tls_context
 from .connection import Connection, Route
+from .lookup import Lookup
 from .runtime import Signal
 
 type Lane = Literal["calls", "renewals", "starts"]
@@ -49,6 +51,7 @@ class Pool:
             "starts": Queue(_SMALL_LANE),
         }
         self.searches, self.logins = Queue(1), Queue(1)
+        self.lookups: dict[Server, Lookup] = {}
         self._authorities = authorities
         self._tls: ssl.SSLContext | None = None
         self._idle_max = connections + 2 * _SMALL_LANE

@@ -9,8 +9,9 @@ from .._http import NOT_HTTP, Address, Limits, NoAnswer, Response, TimedOut, Unu
 from .._url import Server, Url, parse_server
 from .._values import Query
 from .connection import Connection, Route
+from .lookup import Lookup
 from .pool import Pool
-from .runtime import Background, Signal, resolve
+from .runtime import Background, Signal
 
 _log = logging.getLogger("kvraft")
 _HEAD_START = 0.25
@@ -122,7 +123,7 @@ class Router:
             pool.searches.leave(ticket)
 
     def _search(self, pool: Pool, limits: Limits, failures: Failures) -> Route:
-        """Needs no thread or task unless a server is silent."""
+        """Asks one server after another, unless one is silent."""
         for server in sorted(self.servers, key=self._age):
             if pool.is_closed or now() >= limits.deadline:
                 break
@@ -140,7 +141,7 @@ class Router:
     def _try_server(self, pool: Pool, server: Server, limits: Limits) -> Route:
         self._tried_at[server] = now()
         failures = []
-        for address in sorted(resolve(server, limits.next_wait()), key=self._age):
+        for address in sorted(_resolve(pool, server, limits), key=self._age):
             self._tried_at[address] = now()
             connection = pool.new(Route(server, address))
             try:
@@ -178,7 +179,7 @@ class Router:
 
         def ask_server(server: Server) -> None:
             try:
-                for address in resolve(server, limits.next_wait()):
+                for address in _resolve(pool, server, limits):
                     Background(partial(ask_address, server, address))
             except NoAnswer as failure:
                 refusals[server] = failure
@@ -219,6 +220,19 @@ class Router:
         except BaseException:
             connection.close()
             raise
+
+
+def _resolve(pool: Pool, server: Server, limits: Limits) -> list[Address]:
+    """Prefers a fresh answer, but takes the last one if the resolver is slow or fails."""
+    wait, lookup = limits.next_wait(), pool.lookups.get(server)
+    if lookup is None or lookup.done.is_set:
+        lookup = pool.lookups[server] = Lookup(server, lookup)
+    if lookup.addresses:
+        wait = lookup.started_at + _head_start(limits.deadline).patience - now()
+    pool.wait(lookup.done, wait)
+    if addresses := lookup.addresses:
+        return addresses
+    raise lookup.failure if lookup.done.is_set else TimedOut
 
 
 def _head_start(deadline: float) -> Limits:

@@ -12,7 +12,6 @@ import threading
 from collections.abc import Callable
 
 from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, failure_of, now, reraise_from_handler, tune
-from .._url import Server
 
 _CONNECT_SLICE = 0.05
 """Not each system lets another thread end the wait for a connection."""
@@ -27,16 +26,6 @@ def _failure_of(error: OSError) -> NoAnswer:
     if error.errno is None:
         raise error
     return failure_of(error)
-
-
-def resolve(server: Server, timeout: float) -> list[Address]:
-    """The system's resolver has a time limit of its own."""
-    try:
-        return [found[4] for found in socket.getaddrinfo(*server, type=socket.SOCK_STREAM)]
-    except UnicodeError as error:
-        raise NoAnswer(error) from None
-    except OSError as error:
-        raise _failure_of(error) from None
 
 
 class Socket:
