@@ -2,7 +2,10 @@
 
 import asyncio
 import errno
+import gc
+import itertools
 import socket
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -119,3 +122,31 @@ def test_a_lookup_needs_no_thread_of_the_executor(port, resolver):
             await job
 
     assert asyncio.run(main()) == b"1"
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+def test_an_exception_at_any_point_of_a_queue_costs_no_place_and_no_connection(server):
+    """A signal handler runs where a function begins, and after a call of a built-in one."""
+
+    def interrupt(frame, event, _):
+        if event in ("call", "c_return") and frame.f_code.co_qualname.startswith("Queue."):
+            if next(points) == chosen:
+                raise KeyboardInterrupt
+
+    with kvraft.connect(server.url, timeout=PATIENCE) as db, db.register("shop/r", "up", ttl=600) as own:
+        cluster, pool = db._cluster, db._cluster.pool
+        for chosen in itertools.count():
+            points = itertools.count()
+            cluster.router.route = cluster._token = None
+            sys.setprofile(interrupt)
+            try:
+                own.update("up")
+                break
+            except KeyboardInterrupt:
+                queues = [*pool.lanes.values(), pool.searches, pool.logins, own._writers]
+                assert not any(queue._tickets for queue in queues), chosen
+            finally:
+                sys.setprofile(None)
+        assert chosen > 10
+        gc.collect()
+        assert len(pool._open) == len(pool._idle)

@@ -151,7 +151,10 @@ class Cluster:
                     pause = min(_PAUSE_MAX, 0.01 * 2 ** min(attempts, 8), call.deadline - now())
                     await self.pause(pause * random.uniform(0.5, 1))
         finally:
-            lane.leave(call.ticket)
+            try:
+                lane.leave(call.ticket)
+            finally:
+                lane.leave(call.ticket)
             if call.waiting is not None:
                 call.waiting.close()
         code = "Closed" if self.is_closed else "Unreachable" if is_hopeless else "Deadline"
@@ -246,7 +249,10 @@ class Cluster:
                 body = json_bytes({"user": user, "password": password})
                 self._token = (await self._ask(connection, "POST", "/v1/login", body, limits)).json()["token"]
         finally:
-            pool.logins.leave(ticket)
+            try:
+                pool.logins.leave(ticket)
+            finally:
+                pool.logins.leave(ticket)
 
     async def _ask_for_members(self, pool: Pool, connection: Connection, limits: Limits) -> None:
         router = self.router

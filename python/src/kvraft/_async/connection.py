@@ -1,4 +1,5 @@
 import ssl
+import weakref
 from dataclasses import dataclass
 
 from .._http import PIECE_BYTES, Address, Limits, NoAnswer, Response, TimedOut, now
@@ -19,7 +20,7 @@ class Route:
 class Connection:
     """Carries one request at a time, and never reconnects. It is in `registry` until it is closed."""
 
-    def __init__(self, route: Route, registry: set[Connection]) -> None:
+    def __init__(self, route: Route, registry: set[weakref.ref[Connection]]) -> None:
         self.route = route
         self.session: Session | None = None
         self._host = str(route.server)
@@ -28,7 +29,8 @@ class Connection:
         self._parser = Parser()
         self._moved_at = now()
         self._registry = registry
-        registry.add(self)
+        # A signal handler's exception can drop a connection at any point, and then nobody closes it.
+        registry.add(weakref.ref(self, registry.discard))
 
     @property
     def is_reusable(self) -> bool:
@@ -109,5 +111,5 @@ class Connection:
         self._socket.interrupt()
 
     def close(self) -> None:
-        self._registry.discard(self)
+        self._registry.discard(weakref.ref(self))
         self._socket.close()

@@ -5,6 +5,7 @@ Threads share it through atomic operations alone, because a signal handler may c
 
 import os
 import ssl
+import weakref
 from typing import Literal
 
 from .._http import Limits, NoAnswer, now
@@ -33,11 +34,12 @@ class Queue:
         return ticket in self._tickets[: self._size]
 
     def leave(self, ticket: Signal) -> None:
+        """A signal handler's exception can end this at any point, so call it again in a `finally` of its own."""
         if ticket in self._tickets:
             self._tickets.remove(ticket)
-            for admitted in self._tickets[: self._size]:
-                if not admitted.is_set:
-                    admitted.set()
+        for admitted in self._tickets[: self._size]:
+            if not admitted.is_set:
+                admitted.set()
 
 
 class Pool:
@@ -55,13 +57,14 @@ class Pool:
         self._tls: ssl.SSLContext | None = None
         self._idle_max = connections + 2 * _SMALL_LANE
         self._idle: list[Connection] = []
-        self._open: set[Connection] = set()
+        self._open: set[weakref.ref[Connection]] = set()
         self._awaited: dict[object, Signal] = {}
 
     def close(self) -> None:
         self.is_closed = True
-        for connection in self._open.copy():
-            connection.interrupt()
+        for reference in self._open.copy():
+            if connection := reference():
+                connection.interrupt()
         for signal in self._awaited.copy().values():
             signal.set()
         self._close_idle()

@@ -376,7 +376,10 @@ class Registration:
                     self._lease._end()
             raise Error("Cannot write the key of the registration in time", "Deadline", "not-done")
         finally:
-            self._writers.leave(ticket)
+            try:
+                self._writers.leave(ticket)
+            finally:
+                self._writers.leave(ticket)
             # The with statement may have ended during the grant of a new lease.
             if self._stopped.is_set:
                 self._lease.revoke()

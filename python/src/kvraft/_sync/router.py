@@ -120,7 +120,10 @@ class Router:
                 self.members_at = -math.inf
             return route
         finally:
-            pool.searches.leave(ticket)
+            try:
+                pool.searches.leave(ticket)
+            finally:
+                pool.searches.leave(ticket)
 
     def _search(self, pool: Pool, limits: Limits, failures: Failures) -> Route:
         """Asks one server after another, unless one is silent."""
