@@ -4,13 +4,15 @@ import asyncio
 import errno
 import gc
 import itertools
+import os
 import socket
+import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import PATIENCE, Servers, free_port, until
+from conftest import PATIENCE, ROOT, Servers, free_port, until
 
 import kvraft
 import kvraft.aio
@@ -150,3 +152,27 @@ def test_an_exception_at_any_point_of_a_queue_costs_no_place_and_no_connection(s
         assert chosen > 10
         gc.collect()
         assert len(pool._open) == len(pool._idle)
+
+
+DAEMON = """
+import asyncio, gc, os, sys, kvraft, kvraft.aio
+db = sys.modules[sys.argv[1]].connect(sys.argv[2], timeout=60)
+get = lambda: db.get("a") if sys.argv[1] == "kvraft" else asyncio.run(db.get("a"))
+get()
+if os.fork() == 0:
+    os.closerange(3, 256)
+    files = [os.open(os.devnull, os.O_WRONLY) for _ in range(12)]
+    get()
+    gc.collect()
+    print(all(os.path.samestat(os.fstat(each), os.stat(os.devnull)) for each in files), flush=True)
+    os._exit(0)
+os.wait()
+print(get())
+"""
+
+
+@pytest.mark.parametrize("form", ["kvraft", "kvraft.aio"])
+def test_a_daemon_keeps_the_files_that_have_the_numbers_of_its_parents_sockets(port, form):
+    command = [sys.executable, "-c", DAEMON, form, f"http://127.0.0.1:{port}"]
+    env = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
+    assert subprocess.check_output(command, env=env, text=True, timeout=120) == "True\nb'1'\n"

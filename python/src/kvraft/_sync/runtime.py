@@ -9,6 +9,7 @@ import os
 import select
 import socket
 import threading
+import weakref
 from collections.abc import Callable
 
 from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, failure_of, now, reraise_from_handler, tune
@@ -35,9 +36,9 @@ class Socket:
 
     def __init__(self) -> None:
         self._is_open = self._is_interrupted = False
-        self._pid = os.getpid()
         # Windows and eventlet have no poll, and elsewhere a socket's number may be too high for select.
         self._poll = select.poll() if hasattr(select, "poll") else None
+        _sockets.add(weakref.ref(self, _sockets.discard))
 
     def connect(self, address: Address, timeout: float) -> None:
         deadline = now() + timeout
@@ -102,8 +103,7 @@ class Socket:
     def interrupt(self) -> None:
         """Ends a wait from another thread or from a signal handler. The one who waits then closes the socket."""
         self._is_interrupted = True
-        # In a child of a fork, the socket is the parent's too.
-        if self._is_open and os.getpid() == self._pid:
+        if self._is_open:
             try:
                 self._socket.shutdown(socket.SHUT_RDWR)
             except OSError as error:
@@ -114,6 +114,21 @@ class Socket:
         if self._is_open:
             self._is_open = False
             self._socket.close()
+
+
+_sockets: set[weakref.ref[Socket]] = set()
+"""A WeakSet runs Python code when a member dies, which would swallow a signal handler's exception."""
+
+
+def _close_inherited() -> None:
+    """Later is too late: a daemon closes all descriptors, and its own files then get their numbers."""
+    for reference in _sockets.copy():
+        if inherited := reference():
+            inherited.close()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_close_inherited)
 
 
 def finish(run: Callable[[], None]) -> None:
