@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -176,3 +177,28 @@ def test_a_daemon_keeps_the_files_that_have_the_numbers_of_its_parents_sockets(p
     command = [sys.executable, "-c", DAEMON, form, f"http://127.0.0.1:{port}"]
     env = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
     assert subprocess.check_output(command, env=env, text=True, timeout=120) == "True\nb'1'\n"
+
+
+def test_with_statements_release_their_keys_after_close(connect, db, server, caplog, monkeypatch):
+    for form in ("_sync", "_async"):
+        monkeypatch.setattr(f"kvraft.{form}.cluster._AFTER_CLOSE_MAX", PATIENCE)
+    other = connect(server.url)
+    with db.lock("shop/l", ttl=600), db.register("shop/r", "up", ttl=600), db.lease(ttl=600) as lease:
+        db.put("shop/a", "1", lease=lease)
+        db.close()
+        assert other.count(prefix="shop/") == 3
+    assert (other.count(prefix="shop/"), caplog.text) == (0, "")
+    with pytest.raises(kvraft.Error, match="the client is closed"):
+        db.get("shop/a")
+
+
+def test_a_release_after_close_does_not_wait_for_the_end_of_an_outage(connect, tmp_path, caplog):
+    port = free_port()
+    with Servers(tmp_path, 1, secure=False, http=port) as servers:
+        db = connect(f"http://127.0.0.1:{port}", timeout=PATIENCE + 1)
+        with db.lock("l", ttl=600):
+            servers.kill(0)
+            closed_at = time.monotonic()
+            db.close()
+        assert "expires instead" in caplog.text
+        assert time.monotonic() - closed_at < PATIENCE

@@ -21,6 +21,7 @@ from .runtime import Signal
 _log = logging.getLogger("kvraft")
 FIRST_ATTEMPT = 2.0
 _PAUSE_MAX = 0.25
+_AFTER_CLOSE_MAX = 1
 _MEMBERS_AGE_MAX = 60
 _OUTAGE_WARNED_AFTER = 30
 
@@ -107,6 +108,20 @@ class Cluster:
         response, connection = await self.open(request, timeout)
         self._pool.keep(connection)
         return response
+
+    async def release(self, request: Request, timeout: float) -> None:
+        """Sends a request that may be applied twice, and gives it a short time also after the end of the client."""
+        try:
+            await self.call(request, timeout)
+        except Error as error:
+            if error.code != "Closed":
+                raise
+            spare = Cluster(self._url, min(timeout, _AFTER_CLOSE_MAX), 1)
+            spare.router, spare._token, spare._lease_clock = self.router, self._token, self._lease_clock
+            try:
+                await spare.call(request)
+            finally:
+                spare.close()
 
     async def open(self, request: Request, timeout: float | None = None) -> tuple[Response, Connection]:
         """Repeats the request until it is decided. The caller gets the connection of the successful answer."""

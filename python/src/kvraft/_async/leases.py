@@ -116,7 +116,7 @@ class Lease:
         try:
             self._is_revoked = True
             request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True, lane="starts")
-            await self._cluster.call(request, min(self.ttl, self._cluster.timeout))
+            await self._cluster.release(request, min(self.ttl, self._cluster.timeout))
         except LeaseLost:
             pass
         except BaseException as error:
@@ -250,7 +250,8 @@ class Lock:
         except LockLost:
             raise
         except Error as error:
-            _log.warning("Cannot check that the key of the lock still exists: %s", error)
+            if error.code != "Closed":
+                _log.warning("Cannot check that the key of the lock still exists: %s", error)
 
     async def _acquire(self, deadline: float) -> bool:
         holder = self._value or json_bytes({"host": socket.gethostname(), "pid": os.getpid()})

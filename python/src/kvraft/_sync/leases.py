@@ -117,7 +117,7 @@ class Lease:
         try:
             self._is_revoked = True
             request = Request("DELETE", f"/v1/leases/{self.id}", is_write=True, lane="starts")
-            self._cluster.call(request, min(self.ttl, self._cluster.timeout))
+            self._cluster.release(request, min(self.ttl, self._cluster.timeout))
         except LeaseLost:
             pass
         except BaseException as error:
@@ -251,7 +251,8 @@ class Lock:
         except LockLost:
             raise
         except Error as error:
-            _log.warning("Cannot check that the key of the lock still exists: %s", error)
+            if error.code != "Closed":
+                _log.warning("Cannot check that the key of the lock still exists: %s", error)
 
     def _acquire(self, deadline: float) -> bool:
         holder = self._value or json_bytes({"host": socket.gethostname(), "pid": os.getpid()})
