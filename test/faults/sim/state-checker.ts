@@ -212,14 +212,16 @@ export class StateChecker {
 
   #first(machine: StateMachine, index: number, data: Bytes, found: Applied, result: Result): void {
     assert(index > this.#lastIndex, `entry ${index} is applied for the first time before any later one`);
-    this.#lastIndex = index;
-    this.#applied.set(index, found);
     assert(
       found.revisionBefore === this.#revision,
       `entry ${index} finds revision ${found.revisionBefore}, wanted ${this.#revision}`,
     );
     const command = decodeCommand(data);
-    this.#commit({ type: "expire" }, this.lifetimes.endedFirst(machine, command));
+    // This reads the member's store, which may be corrupt. The member then stops, and the next one sets the standard.
+    const ended = this.lifetimes.endedFirst(machine, command);
+    this.#lastIndex = index;
+    this.#applied.set(index, found);
+    this.#commit({ type: "expire" }, ended);
     const before = this.#revision;
     // A refused command was not applied.
     if (!isDecided(found.status)) return;
