@@ -12,6 +12,7 @@ from .._http import PIECE_BYTES, Address, NoAnswer, TimedOut, failure_of, tune
 Cancelled = asyncio.CancelledError
 
 _UNREAD_BYTES_MAX = 256 * 1024
+_BATCH_AGE_MAX = 0.25
 
 
 def _settle(future: asyncio.Future[bool], result: bool) -> None:
@@ -19,15 +20,42 @@ def _settle(future: asyncio.Future[bool], result: bool) -> None:
         future.set_result(result)
 
 
+class _Batch:
+    """Waits that begin together share one timer. Only the few that outlast it get their own."""
+
+    current: _Batch | None = None
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
+        self.deadlines: dict[asyncio.Future[bool], float] = {}
+        loop.call_later(_BATCH_AGE_MAX, self._end)
+
+    def _end(self) -> None:
+        _Batch.current = None
+        for future, deadline in self.deadlines.copy().items():
+            _time_out(future, deadline)
+
+
+def _time_out(future: asyncio.Future[bool], deadline: float) -> None:
+    timer = future.get_loop().call_at(deadline, _settle, future, False)
+    future.add_done_callback(lambda _: timer.cancel())
+
+
 async def _await_settled(future: asyncio.Future[bool], timeout: float) -> bool:
-    timer = future.get_loop().call_later(max(0, timeout), _settle, future, False)
+    loop, batch = future.get_loop(), _Batch.current
+    if timeout <= _BATCH_AGE_MAX:
+        _time_out(future, loop.time() + max(0, timeout))
+        return await future
+    if batch is None or batch.loop is not loop:
+        batch = _Batch.current = _Batch(loop)
+    batch.deadlines[future] = loop.time() + timeout
     try:
         return await future
     finally:
-        timer.cancel()
+        del batch.deadlines[future]
 
 
-class Socket(asyncio.Protocol):
+class Socket(asyncio.BufferedProtocol):
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._pid = os.getpid()
@@ -36,6 +64,8 @@ class Socket(asyncio.Protocol):
         self._failure: BaseException | None = None
         self._waiter: asyncio.Future[bool] | None = None
         self._unread = bytearray()
+        # For a plain Protocol, asyncio would allocate 256 KiB for each read.
+        self._buffer = memoryview(bytearray(PIECE_BYTES))
         self._is_full = False
         self._closer = self._close_with_loop()
 
@@ -106,8 +136,11 @@ class Socket(asyncio.Protocol):
         self._is_full = False
         self._wake()
 
-    def data_received(self, data: bytes) -> None:
-        self._unread += data
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._unread += self._buffer[:nbytes]
         if len(self._unread) > _UNREAD_BYTES_MAX and self._transport is not None:
             self._transport.pause_reading()
         self._wake()
@@ -190,8 +223,13 @@ class Signal:
     def set(self) -> None:
         self.is_set = True
         for waiter in self._waiters.copy():
-            if not waiter.get_loop().is_closed():
-                waiter.get_loop().call_soon_threadsafe(_settle, waiter, True)
+            loop = waiter.get_loop()
+            # Waking a loop costs system calls. Only a running task proves that it is awake.
+            if loop is asyncio._get_running_loop() and asyncio.current_task():
+                with contextlib.suppress(asyncio.InvalidStateError):
+                    waiter.set_result(True)
+            elif not loop.is_closed():
+                loop.call_soon_threadsafe(_settle, waiter, True)
 
     async def wait(self, timeout: float) -> bool:
         waiter = asyncio.get_running_loop().create_future()
