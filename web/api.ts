@@ -46,10 +46,9 @@ const tokenItem = "kvraft-token";
 export const needsLink =
   globalThis.document?.getElementById("console")?.dataset["access"]?.includes("needsLink") === true;
 
-/** The token of a link serves all tabs of this origin, and is worthless once the command has ended. A login belongs to its tab. */
-const tokenItems = needsLink ? browserItems : tabItems;
-
-export const tokenOfTab = (): string | null => tokenItems.getItem(tokenItem);
+/** A login belongs to its tab. The token of a link serves all tabs of this origin, once the command has accepted it. */
+export const tokenOfTab = (): string | null =>
+  tabItems.getItem(tokenItem) ?? (needsLink ? browserItems.getItem(tokenItem) : null);
 export const hasToken = (): boolean => tokenOfTab() !== null;
 
 let endOfLogin: string | undefined;
@@ -59,7 +58,7 @@ export const whyLoginEnded = (): string | undefined => endOfLogin;
 
 /** Fires the event `login` on the window. */
 export function beginLogin(token: string): void {
-  tokenItems.setItem(tokenItem, token);
+  tabItems.setItem(tokenItem, token);
   endOfLogin = undefined;
   dispatchEvent(new Event("login"));
 }
@@ -77,7 +76,9 @@ export function followLinks(): void {
   if (!needsLink) return;
   followLink("");
   addEventListener("hashchange", ({ oldURL }) => followLink(new URL(oldURL).hash));
-  addEventListener("storage", ({ key, newValue }) => key === tokenItem && newValue && beginLogin(newValue));
+  addEventListener("storage", ({ key, newValue }) => {
+    if (key === tokenItem && newValue && newValue !== tabItems.getItem(tokenItem)) beginLogin(newValue);
+  });
 }
 
 /** Forgets the token, except that of a link, with which a reload tries again. Fires the event `login` on the window. */
@@ -118,6 +119,7 @@ export async function request(method: string, path: string, options: RequestOpti
   }).catch(() => {
     throw new ApiError(0, "The server does not answer.");
   });
+  if (response.ok && needsLink && token !== null) browserItems.setItem(tokenItem, token);
   if (response.ok && ownTypes.test(response.headers.get("Content-Type") ?? "")) return response;
   if (response.ok) throw new ApiError(response.status, notFromKvraft);
   const { code, message, outcome } = (await response.json().catch(() => undefined))?.error ?? {};

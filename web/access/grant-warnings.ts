@@ -61,7 +61,7 @@ function narrowKeysWarning(granted: Permission): string | undefined {
 function openPrefixWarning(granted: Permission): string | undefined {
   const prefix = keyIn(granted, "prefix");
   if (!/[\p{L}\p{N}]$/u.test(prefix) || /\\x\w\w$/.test(prefix)) return undefined;
-  return `The prefix "${prefix}" does not end with a separator, so it also covers keys such as "${prefix}2/". For only the keys below it, grant "${prefix}/".`;
+  return `The prefix "${prefix}" does not end with a separator, so it also covers keys such as "${prefix}2". For only the keys below it, add the separator, as in "${prefix}/".`;
 }
 
 function writeWarning(range: HexRange, present: readonly Permission[]): string | undefined {

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { queryOf } from "../access/scope.ts";
 import { answerMsMax, type Query, request, unreadable } from "../api.ts";
-import { keyIn } from "../byte-text.ts";
+import { keyIn, withVisibleEnds } from "../byte-text.ts";
 import { ActionNotes, Button, DialogButton, Field, Form, type Submit } from "../parts/controls.tsx";
 import { Answer, emptyKey, type Parent, Table } from "../parts/layout.tsx";
 import { useAction } from "../parts/use-action.ts";
@@ -83,7 +83,7 @@ export function RollbackButton({ prefix }: { prefix: string }) {
   return (
     <DialogButton
       label="Roll back"
-      title={`Roll back the keys that start with ${prefix}`}
+      title={`Roll back the keys that start with ${withVisibleEnds(prefix)}`}
       content={(close) => <Steps prefix={prefix} close={close} />}
     />
   );

@@ -16,7 +16,7 @@ import { Button } from "../parts/controls.tsx";
 import { emptyKey, Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { foldersOf, lastFolderOf, separators } from "../separators.ts";
-import { type Listing, pagesOf } from "./listing.ts";
+import { countOf, type Listing, pagesOf } from "./listing.ts";
 
 interface TreeProps {
   readonly scope: Scope;
@@ -109,6 +109,14 @@ function Entries(props: TreeProps) {
   const rights = useRights();
   const [pageCount, setPageCount] = useState(1);
   const { data: pages, error } = useLoad(() => list(scope, pageCount), [pageCount], "change");
+  const hasMore = pages?.at(-1)?.nextQuery !== undefined;
+  const shown = isShownIn(props) ? (selected ?? props.folder?.prefix) : undefined;
+  const { data: isShownStored } = useLoad(
+    async () =>
+      hasMore && shown !== undefined && (selected === undefined || (await countOf(scopeOfKey(selected))) > 0),
+    [hasMore, shown],
+    "change",
+  );
   // An error keeps the entries, and with them the focus and the open folders.
   if (error && !pages?.[0]?.records.length && !pages?.[0]?.folders?.length) return <Problem error={error} />;
   const folderOf = (name: string) => (
@@ -123,7 +131,6 @@ function Entries(props: TreeProps) {
   const keyOf = (key: string) => (
     <KeyEntry key={`key ${key}`} name={key} label={labelOf(key, prefix)} {...{ selected, linkOf }} />
   );
-  const shown = isShownIn(props) ? (selected ?? props.folder?.prefix) : undefined;
   // Until the list arrives, show the folder of the selected key. That folder then loads its own list at the same time.
   const entries =
     pages === undefined
@@ -132,9 +139,8 @@ function Entries(props: TreeProps) {
           ...folders.map((folder) => folderOf(keyIn(folder))),
           ...records.map((record) => keyOf(keyIn(record))),
         ]);
-  const hasMore = pages?.at(-1)?.nextQuery !== undefined;
   // The way to the open key or folder is in the tree, also if it lies beyond the loaded pages.
-  if (hasMore && shown?.startsWith(prefix)) {
+  if (isShownStored && shown?.startsWith(prefix)) {
     const next = foldersOf(shown).find(({ length }) => length > prefix.length);
     const entry = next === undefined ? selected !== undefined && keyOf(selected) : folderOf(next);
     if (entry && !entries.some(({ key }) => key === entry.key)) entries.push(entry);

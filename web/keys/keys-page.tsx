@@ -24,12 +24,13 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
   const selected = key === null ? undefined : canonical(key);
   const folder = selected === undefined ? scopeInAddress(query, "folder") : undefined;
   const rights = useRights();
-  // The rest of a search is only a part of some name.
-  const searchedFolder = lastFolderOf(prefix);
   const root = rights
-    .readableWithin(searchedFolder)
+    .readableWithin(prefix)
     .find((scope) => selected !== undefined && covers(rangeOf(scope), rangeOf(scopeOfKey(selected))));
-  const newKey = rights.newKeyNear(root ?? folder ?? { prefix: searchedFolder });
+  const near = rights.newKeyNear(root ?? folder ?? { prefix });
+  // The end of a search is only a part of some name.
+  const searchedFolder = lastFolderOf(prefix);
+  const newKey = near === prefix && rights.mayEdit({ prefix: searchedFolder }) ? searchedFolder : near;
   const linkOf = (key: string | undefined, start = search) =>
     linkTo("keys", { prefix: start || undefined, key });
   const showFolder = ({ prefix: folder, start, end }: Scope) =>

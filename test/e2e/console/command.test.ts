@@ -71,6 +71,12 @@ describe.skipIf(chromiumPath === null)("kvraft console", () => {
     const [late] = await Promise.all([context.waitForEvent("page"), link.click({ button: "middle" })]);
     await late.bringToFront();
     await seeKey(late);
+    const wrong = await context.newPage();
+    await wrong.goto(`${site.origin}/#token=old`);
+    await wrong.getByText("The login has ended").waitFor();
+    await late.bringToFront();
+    await late.reload();
+    await seeKey(late);
   });
 
   test("gives a new user the URL that user add prints, as a server's own API does", async () => {

@@ -113,6 +113,8 @@ describe.skipIf(chromiumPath === null)("dialogs of the console", () => {
     await using tab = await site.open(`#keys?key=${key}`);
     await tab.button("Show more").waitFor();
     await tab.see(key.split("/").at(-1), ".tree a[aria-current=true]");
+    await site.client.delete(key);
+    await tab.page.locator(".tree a[aria-current=true]").waitFor({ state: "detached" });
   });
 
   test("on a phone, a conflict's warning has whole lines, and long names stay in their dialog", async () => {

@@ -305,6 +305,13 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.see(/^0 received/, "small");
   });
 
+  test("New key proposes the prefix that a user with several has searched for", async () => {
+    await addUser("nora", ["readwrite", { prefix: "jobs/" }], ["readwrite", { prefix: "shop/" }]);
+    await using tab = await open("nora", "#keys?prefix=sho");
+    await tab.click("New key");
+    expect(await tab.page.inputValue("[name=key]")).toBe("shop/");
+  });
+
   test("a user with a prefix sees its locks, and rolls back the changes of one user", async () => {
     await addUser("otto", ["readwrite", { prefix: "otto/" }]);
     await using lock = await root.lock("otto/report");
