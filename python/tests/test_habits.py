@@ -135,6 +135,21 @@ def test_a_child_of_a_fork_cannot_read_the_cache_of_its_parent(run):
     assert run(program, "-Wignore::DeprecationWarning") == f"False {refusal}\nTrue b'2'\n"
 
 
+def test_a_child_of_a_fork_cannot_read_the_observer_of_its_parent(run):
+    program = """
+        db = kvraft.connect(timeout=60)
+        with db.observe("shop/leader") as leaders:
+            if child := os.fork():
+                os.waitpid(child, 0)
+            try:
+                print(next(leaders))
+            except RuntimeError as error:
+                print(error)
+    """
+    refusal = "Cannot read the parent's observer in a child of a fork; call observe() in the child"
+    assert run(program, "-Wignore::DeprecationWarning") == f"{refusal}\nNone\n"
+
+
 def test_a_lease_that_a_pause_has_cost_is_logged(run):
     program = """
         import kvraft.aio, logging, sys

@@ -7,7 +7,7 @@
  * use the same key again with a new lease (spare-keys.ts). The key then still contains the id of the old lease.
  */
 
-import { type Bytes, concatBytes, copyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, concatBytes, copyBytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { rangeOfPrefix } from "../../wire/key-range.ts";
@@ -81,7 +81,9 @@ export class LockQueue {
    * Returns the records of all keys in the lock's queue, and the revision at which they were read. The oldest key comes
    * first: it holds the lock.
    */
-  async read(options: CallOptions): Promise<{ records: ScannedRecord[]; revision: number }> {
+  async read(
+    options: CallOptions & { readonly revision?: number },
+  ): Promise<{ records: ScannedRecord[]; revision: number }> {
     const scan = this.#client.scan({ ...options, prefix: this.prefix });
     const records: ScannedRecord[] = [];
     for await (const record of scan) if (this.has(record.key, record)) records.push(record);
@@ -147,7 +149,7 @@ export class LockQueue {
   /**
    * Yields the record of the lock's holder, or undefined if the lock is free. Yields again after each change. If the caller
    * iterates slowly, the servers may discard changes before it has read them. The iteration then skips those changes, and
-   * continues with the current holder.
+   * continues with the current holder, as it does after the cluster has been reverted.
    */
   async *observe(
     { search, delayWarning }: CallContext,
@@ -158,12 +160,7 @@ export class LockQueue {
     for (;;) {
       try {
         for await (const first of this.#firstKeys(options, delayWarning, delayed)) {
-          if (
-            told !== undefined &&
-            told.first?.created === first?.created &&
-            told.first?.modified === first?.modified
-          )
-            continue;
+          if (told !== undefined && isSameRecord(told.first, first)) continue;
           told = { first };
           yield first;
         }
@@ -179,32 +176,71 @@ export class LockQueue {
 
   /**
    * Yields the record of the lock's holder, or undefined if the lock is free. Yields once at the start, and again after each
-   * change under `prefix`, even if the holder is the same.
+   * change under `prefix`, even if the holder is the same. Ends if the cluster has been reverted.
    */
   async *#firstKeys(
     options: CallOptions,
     warning: DelayWarning,
     delayed: CauseListener,
   ): AsyncGenerator<ScannedRecord | undefined, undefined> {
-    const { records, revision } = await this.read(options).finally(warning.awaitFirstRead());
+    let { records, revision } = await this.read(options).finally(warning.awaitFirstRead());
     delayed(undefined);
     yield records[0];
     // The Map stays in queue order without sorting: it keeps insertion order, and new waiters always join at the back.
     const queue = new Map(records.map((record) => [record.keyText, record]));
-    for await (const { events } of this.#client.watch({
-      ...options,
-      prefix: this.prefix,
-      from: revision + 1,
-      [onCause]: delayed,
-    })) {
-      for (const { key, keyText, record } of events) {
-        if (record?.created !== queue.get(keyText)?.created) queue.delete(keyText);
-        if (record !== undefined && this.has(key, record)) queue.set(keyText, record);
-        else queue.delete(keyText);
+    do {
+      // As in keep-following.ts, no watch is trusted after an outage, because a reverted cluster reuses revisions.
+      let wasDelayed = false;
+      const watch = this.#client.watch({
+        ...options,
+        prefix: this.prefix,
+        from: revision + 1,
+        progress: true,
+        onDelay: (reason) => {
+          wasDelayed = true;
+          if (reason === undefined) watch.close();
+        },
+        [onCause]: delayed,
+      });
+      for await (const update of watch) {
+        if (wasDelayed || update.revision <= revision) continue;
+        revision = update.revision;
+        for (const { key, keyText, record } of update.events) {
+          if (record?.created !== queue.get(keyText)?.created) queue.delete(keyText);
+          if (record !== undefined && this.has(key, record)) queue.set(keyText, record);
+          else queue.delete(keyText);
+        }
+        yield queue.values().next().value;
       }
-      yield queue.values().next().value;
+    } while (await this.#hadQueue(queue, revision, options));
+  }
+
+  async #hadQueue(
+    queue: Map<string, ScannedRecord>,
+    revision: number,
+    options: CallOptions,
+  ): Promise<boolean> {
+    try {
+      const { records } = await this.read({ ...options, revision });
+      return (
+        records.length === queue.size && records.every((each) => isSameRecord(each, queue.get(each.keyText)))
+      );
+    } catch (error) {
+      if (hasCode(error, "ErrFutureRevision")) return false;
+      throw error;
     }
   }
+}
+
+/** Revisions alone do not tell, because a reverted cluster reuses them. */
+function isSameRecord(a: ScannedRecord | undefined, b: ScannedRecord | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return (
+    a.created === b.created &&
+    a.modified === b.modified &&
+    equalBytes(a.key, b.key) &&
+    equalBytes(a.value, b.value)
+  );
 }
 
 /**

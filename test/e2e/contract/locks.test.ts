@@ -1,5 +1,6 @@
 /** The rows of docs/reference/client-contract.md for locks, elections and registrations. */
 import { afterAll, expect, test } from "bun:test";
+import { cpSync, renameSync, rmSync } from "node:fs";
 import { administrator } from "../../support/processes/cluster.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { neverMs, until } from "../../support/wait.ts";
@@ -75,6 +76,40 @@ test("an observer continues with the present leader after a compaction, also wit
   await etcd("lease/revoke", { ID: 5 }, headers);
   const form = await winner;
   expect(atob((await etcd("election/leader", { name }, headers)).kv.value)).toBe(form);
+});
+
+test("an observer misses no leader of an outage, and has the present one after a reverted cluster", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster, admin, relays } = stage;
+  await stage.connect();
+  const observers = await stage.each((driver) => driver.call("observe", "leader"));
+  const expectLeader = async (value: string | null) =>
+    expect(await stage.each((driver, at) => driver.call<string | null>("nextLeader", observers[at]))).toEqual(
+      observers.map(() => value),
+    );
+  await expectLeader(null);
+  const copy = `${cluster.dataDir(0)}.copy`;
+  const first = await admin.elect("leader", "first", { ttlMs: neverMs });
+  await expectLeader("first");
+  relays[0]!.stop();
+  await first.proclaim("brief");
+  await first.proclaim("copied");
+  await cluster.kill9(0);
+  cpSync(cluster.dataDir(0), copy, { recursive: true });
+  cluster.restart(0);
+  const proclaim = (value: string) => stage.newAdmin().put(first.key, value, { lease: first.lease.id });
+  const lost = await proclaim("lost");
+  relays[0]!.start();
+  for (const value of ["brief", "copied", "lost"]) await expectLeader(value);
+  relays[0]!.stop();
+  await cluster.kill9(0);
+  rmSync(cluster.dataDir(0), { recursive: true });
+  renameSync(copy, cluster.dataDir(0));
+  cluster.restart(0);
+  // The same revision now has another change.
+  expect(await proclaim("other")).toBe(lost);
+  relays[0]!.start();
+  await expectLeader("other");
 });
 
 test("a waiter outlasts an outage that is longer than its timeout, and joins again after its lease is revoked", async () => {

@@ -95,6 +95,11 @@ class Watch:
     def _next_change(self, deadline: float = math.inf) -> Change | None:
         return self._read(self._take_change, deadline)
 
+    @property
+    def _progress(self) -> int | None:
+        """The revision that the stream has reached, if all of its events have been read."""
+        return None if self._events or self._position is None else int(self._position)
+
     def _take_event(self) -> Event | None:
         return self._events.popleft() if self._events else None
 
