@@ -1,4 +1,5 @@
 import copy
+import shutil
 import statistics
 import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -294,6 +295,11 @@ def test_a_watch_continues_a_scan_with_whole_revisions(db):
         events.next_change()
 
 
+def test_wait_lost_takes_a_timedelta_and_a_time_that_has_passed(db):
+    with db.lock("shop/l", ttl=600) as lock:
+        assert [lock.wait_lost(timedelta(milliseconds=1)), lock.wait_lost(-1)] == [False, False]
+
+
 def test_an_observer_sees_only_the_leaders_of_its_election(db):
     db.put_many({"shop/leader/1": "data", "shop/leader/00000000000000aa": "a key without a lease"})
     with db.elect("shop/leader/nested", "other"), db.observe("shop/leader") as leaders:
@@ -326,3 +332,15 @@ def test_an_update_of_a_registration_outlasts_its_lease_and_a_refused_one_is_for
         db.close()
         with pytest.raises(kvraft.Error, match="closed"):
             me.update("late")
+
+
+def test_an_update_of_a_registration_says_to_restart_after_another_cluster_has_the_address(connect, tmp_path):
+    with Servers(tmp_path, 1, secure=False, dataDir="data", protocols=["native", "http"]) as servers:
+        db = connect(f"kvraft://{servers.addresses[0]}")
+        with db.register("me", "up", ttl=600) as me:
+            servers.kill(0)
+            shutil.rmtree(tmp_path / "data")
+            servers.start(0)
+            with pytest.raises(kvraft.Error, match="restart") as raised:
+                me.update("busy")
+            assert raised.value.code == "Unreachable"

@@ -7,6 +7,7 @@ import math
 import os
 import socket
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Self
 
 from .. import _statements as statements
@@ -14,7 +15,7 @@ from .._entry import Entry
 from .._errors import Error, LeaseLost, LockLost
 from .._http import now
 from .._records import field_bytes, record_of_headers
-from .._values import Key, Query, Value, bytes_of, json_bytes, key_bytes, ttl_text
+from .._values import Duration, Key, Query, Value, bytes_of, json_bytes, key_bytes, ttl_text
 from .cluster import FIRST_ATTEMPT, Cluster, Request
 from .pool import Queue
 from .runtime import Background, Signal, finish
@@ -60,9 +61,9 @@ class Lease:
             self._lost_at = -math.inf
         return self._lost_at == -math.inf
 
-    def wait_lost(self, timeout: float = math.inf) -> bool:
-        """Returns `lost`, as soon as that is true, or after `timeout` seconds."""
-        deadline = now() + timeout
+    def wait_lost(self, timeout: Duration = math.inf) -> bool:
+        """Returns `lost`, as soon as that is true, or after `timeout`."""
+        deadline = now() + (timeout.total_seconds() if isinstance(timeout, timedelta) else timeout)
         while not self.lost and now() < deadline:
             # Timers stop while the machine sleeps, so look at the clock each second.
             self._cluster.pool.wait(self._ended, min(1, min(self._lost_at, deadline) - now()))
@@ -209,8 +210,8 @@ class Lock:
         """Turns true before the lease can expire, and at the first renewal after a deletion of the key."""
         return self._lease.lost
 
-    def wait_lost(self, timeout: float = math.inf) -> bool:
-        """Returns `lost`, as soon as that is true, or after `timeout` seconds."""
+    def wait_lost(self, timeout: Duration = math.inf) -> bool:
+        """Returns `lost`, as soon as that is true, or after `timeout`."""
         return self._lease.wait_lost(timeout)
 
     @property
@@ -343,6 +344,8 @@ class Registration:
             if error.outcome == "refused" or error.code == "Closed":
                 raise
             text = f"Cannot update the registration now ({error.code}); it writes the value as soon as it can"
+            if error.code == "Unreachable":
+                text = f"Cannot update the registration: {error}"
             raise Error(text, error.code, "unknown") from None
 
     def _put(self, when: list[dict[str, object]]) -> bool:
