@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 import pytest
-from conftest import BINARY, ROOT
+from conftest import BINARY, ROOT, until
 
 import kvraft
 
@@ -16,6 +16,14 @@ KEYS, WATCHES, LOCKS, APPLICATION, FIXTURE = re.findall(
     r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.S
 )
 (README,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.S)
+UNTIL = """
+import time
+def until(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+"""
 
 
 def install(directory, requirement):
@@ -72,16 +80,47 @@ def test_the_application_limits_visits_and_leaves_no_key_of_its_own(run, install
     visits = """
 from fastapi.testclient import TestClient
 with TestClient(app) as client:
+    with kvraft.connect() as other, other.cache(prefix="shop/") as keys:
+        until(lambda: "shop/runs" in keys and client.get("/livez").json()["peers"])
     print([client.post("/visits/ada").json() for _ in range(3)][1:])
-    with kvraft.connect() as other, other.observe("shop/cron") as leaders:
-        next(filter(None, leaders))
 with kvraft.connect() as other:
     print([record.key for record in other.scan(prefix="shop/")])
 """
-    assert run(installed, APPLICATION + visits).splitlines() == [
+    assert run(installed, APPLICATION + UNTIL + visits).splitlines() == [
         "[{'visits': 2, 'sale': False, 'peers': 1}, {'detail': 'Too Many Requests'}]",
-        "[b'shop/visits/ada']",
+        "[b'shop/runs', b'shop/visits/ada']",
     ]
+
+
+def test_the_application_outlasts_a_job_that_fails(run, installed):
+    failing = """
+from fastapi.testclient import TestClient
+tries = []
+async def run_job(db):
+    tries.append(1)
+    raise KeyError
+with TestClient(app) as client:
+    until(lambda: len(tries) > 1)
+    print(client.post("/visits/ada").status_code)
+"""
+    assert run(installed, APPLICATION + UNTIL + failing) == "200\n"
+
+
+def test_the_application_starts_without_a_quorum(run, installed, cluster):
+    with kvraft.connect(cluster.url, timeout=60) as db:
+        db.put("shop/flags/sale", "true")
+        survivor = cluster.index_of(db)
+        until(lambda: db.get("shop/flags/sale", stale=True))
+    for me in {0, 1, 2} - {survivor}:
+        cluster.kill(me)
+    start = f"""
+import os
+from fastapi.testclient import TestClient
+os.environ["KVRAFT_URL"] = {cluster.url!r}
+with TestClient(app) as client:
+    print(client.get("/livez").json())
+"""
+    assert run(installed, APPLICATION + start) == "{'flags': 1, 'peers': 0}\n"
 
 
 def test_the_fixture_starts_a_server(run, installed):
