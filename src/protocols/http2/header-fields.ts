@@ -11,6 +11,7 @@ export type RequestHeaders = Map<string, string>;
 
 const validName = /^(?::(?:method|scheme|authority|path)|[!-9;-@[-~]+)$/;
 const invalidValue = /[\0\r\n]|^[ \t]|[ \t]$/;
+const plainPath = /^\/v[13]\//;
 const hopByHop = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
 
 /** The form of `:authority` is not checked, because etcd's clients 3.4 and 3.5.0 put a URL or a list there. */
@@ -47,8 +48,12 @@ export function requestHeadersOf(fields: readonly HeaderField[]): RequestHeaders
   return headers.get(":method") && headers.get(":scheme") && headers.get(":path") ? headers : undefined;
 }
 
+/** The paths of the HTTP API and of etcd's gateway are never gRPC, whose errors have status 200 and would look like success. */
 export function isGrpc(headers: RequestHeaders): boolean {
-  return headers.get("content-type")?.startsWith("application/grpc") === true;
+  return (
+    headers.get("content-type")?.startsWith("application/grpc") === true &&
+    !plainPath.test(headers.get(":path") ?? "")
+  );
 }
 
 export function areValidTrailers(fields: readonly HeaderField[]): boolean {
