@@ -104,7 +104,7 @@ export class Multiplexer {
       if (!stream.produce(output)) this.#enqueue(stream);
       else if (stream.hasWholeRequest) this.close(stream.id);
       // A client that still sends would keep the stream open (RFC 9113, section 8.1).
-      else this.reset(stream.id, errorCode.none);
+      else if (!stream.lingers) this.reset(stream.id, errorCode.none);
     }
     this.#takeControl(output);
     return turns;

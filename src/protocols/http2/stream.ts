@@ -24,6 +24,7 @@ interface Sender {
   schedule(stream: Http2Stream): void;
   giveCredit(id: number, bytes: number): void;
   reset(id: number, code: number): void;
+  close(id: number): void;
   writeHeaders(output: ByteWriter, id: number, block: Bytes, flags: number): void;
 }
 
@@ -35,6 +36,9 @@ export class Http2Stream implements Linked<Http2Stream> {
   sendWindow: number;
   unsentBytes = 0;
   hasWholeRequest = false;
+  hasWholeResponse = false;
+  /** Whether the stream stays open after its response until the request ends. Its handler then limits that time. */
+  lingers = false;
   isClosed = false;
   previous: Http2Stream | undefined = undefined;
   next: Http2Stream | undefined = undefined;
@@ -124,12 +128,13 @@ export class Http2Stream implements Linked<Http2Stream> {
     if (bytes.length > 0) this.handler?.data(bytes);
     if (isLast) this.handler?.ended();
     else this.#giveCredit();
+    if (isLast && this.hasWholeResponse) this.#multiplexer.close(this.id);
     return undefined;
   }
 
   /** Whether the stream has a frame to send that flow control does not limit: its headers, or its end. */
   get hasFreeFrame(): boolean {
-    return this.#headers !== undefined || (this.#isEnded && this.unsentBytes === 0);
+    return this.#headers !== undefined || (this.#isEnded && this.unsentBytes === 0 && !this.hasWholeResponse);
   }
 
   /** Writes the headers, one turn of data and the end, as far as they are due. Returns whether the response is complete. */
@@ -150,6 +155,7 @@ export class Http2Stream implements Linked<Http2Stream> {
     if (this.#trailers === undefined)
       writeFrameHeader(output, frameType.data, frameFlag.endStream, this.id, 0);
     else multiplexer.writeHeaders(output, this.id, this.#trailers, frameFlag.endStream);
+    this.hasWholeResponse = true;
     return true;
   }
 

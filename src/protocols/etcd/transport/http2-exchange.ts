@@ -1,6 +1,5 @@
 import type { Clock } from "../../../env/clock.ts";
 import type { Socket } from "../../../env/net/net.ts";
-import { withTimeout } from "../../../env/tasks/waits.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../lib/bytes.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import { ByteQueue } from "../../http1/byte-queue.ts";
@@ -9,6 +8,7 @@ import type { Exchange } from "../../http1/exchange.ts";
 import { bodyTooLarge } from "../../http1/http-error.ts";
 import {
   bufferedBytesMax,
+  lingerMsMax,
   outageMsMax,
   progressBytesMin,
   receiveMsMax,
@@ -36,14 +36,12 @@ export interface ExchangeOwner {
 
 /** About how many bytes of memory an exchange takes besides its headers and its body. */
 const exchangeBytes = 4096;
-/**
- * How long an early answer waits for the rest of the request, in ms. Answering resets the stream, and leaves that rest
- * unchecked.
- */
-const restMsMax = 1_000;
 const continueBlock = encodeHeaders({ ":status": 100 });
 
-/** A request on HTTP/2 that is not gRPC. It has the limits of HTTP/1.1, but exceeding them ends only its stream. */
+/**
+ * A request on HTTP/2 that is not gRPC. It has the limits of HTTP/1.1 on size and time, and exceeding them ends only its
+ * stream. Its memory counts for the connection, which the ledger closes as a whole.
+ */
 export class Http2Exchange implements Exchange, StreamHandler {
   readonly socket: Socket;
   readonly memory: Reservation;
@@ -67,6 +65,7 @@ export class Http2Exchange implements Exchange, StreamHandler {
   #patienceMs = Number.POSITIVE_INFINITY;
   #movedBytes = 0;
   #movedAtMs: number | undefined = undefined;
+  #lingersSinceMs: number | undefined = undefined;
 
   constructor(owner: ExchangeOwner, stream: Http2Stream, headers: RequestHeaders, headerBytes: number) {
     this.socket = owner.client;
@@ -86,8 +85,9 @@ export class Http2Exchange implements Exchange, StreamHandler {
       const response = await responseOf(this);
       this.#body = undefined;
       this.hold(0);
-      if (!stream.hasWholeRequest && !this.#expectsContinue)
-        await withTimeout(this.#owner.clock, restMsMax, this.#change());
+      // Discard the rest of the request, because curl 7 drops a response that a reset follows at once.
+      stream.lingers = true;
+      stream.resume();
       const body = typeof response.body === "string" ? toUtf8(response.body) : response.body;
       const length = typeof body === "function" ? undefined : body.length;
       const block = responseBlockOf(response, length, this.#owner.clock.wallMs());
@@ -161,7 +161,10 @@ export class Http2Exchange implements Exchange, StreamHandler {
 
   /** Resets the stream if its client has sent or read too slowly. Call this every second. */
   checkProgress(nowMs: number): void {
-    if (this.#movedAtMs === undefined || this.#movedBytes >= progressBytesMin) {
+    if (this.#stream.hasWholeResponse) {
+      this.#lingersSinceMs ??= nowMs;
+      if (nowMs - this.#lingersSinceMs >= lingerMsMax) this.#stream.reset(errorCode.none);
+    } else if (this.#movedAtMs === undefined || this.#movedBytes >= progressBytesMin) {
       this.#movedAtMs = nowMs;
       this.#movedBytes = 0;
     } else if (nowMs - this.#movedAtMs >= this.#patienceMs) this.#stream.reset(errorCode.cancel);

@@ -141,3 +141,28 @@ test("a member that is not ready answers probes, and completes no handshake of g
   await world.until(() => waiting.every(({ raw }) => raw.received !== ""), "the handshakes are complete");
   expect(waiting[1].idsOf(RESET)).toEqual([]);
 });
+
+test("a write over HTTP is applied, also with the content type of gRPC", async () => {
+  await start();
+  const headers = { "Content-Type": "application/grpc+proto" };
+  expect(await world.statusOf("PUT /v1/kv/a", { headers, body: "x" })).toBe(201);
+  expect(await world.statusOf("POST /v3/kv/put", { headers, body: '{"key":"Yg=="}' })).toBe(200);
+  expect(await world.statusOf("GET /v1/kv/b")).toBe(200);
+});
+
+test("a refused upload gets its answer at once, and may still end without a reset", async () => {
+  await start({ valueBytes: 20_000 });
+  const client = connect(...[1, 3].map((id) => upload(id, "a", { "Content-Length": "1600000" })));
+  await world.run(100);
+  expect([client.bodyOf(1), client.bodyOf(3)]).toEqual(Array(2).fill(expect.stringContaining("ErrTooLarge")));
+  for (let count = 1; count <= 100; count++) {
+    client.send(data(1, 16_000, count === 100 ? 1 : 0));
+    await world.run(5);
+  }
+  expect(client.idsOf(RESET)).toEqual([]);
+  for (let second = 0; second < 4; second++) {
+    client.send(data(3, 16_000), data(3, 16_000));
+    await world.skip(1);
+  }
+  expect(client.idsOf(RESET)).toEqual([3]);
+});
