@@ -48,7 +48,7 @@ export function requestHeadersOf(fields: readonly HeaderField[]): RequestHeaders
   return headers.get(":method") && headers.get(":scheme") && headers.get(":path") ? headers : undefined;
 }
 
-/** The paths of the HTTP API and of etcd's gateway are never gRPC, whose errors have status 200 and would look like success. */
+/** No path of the HTTP API or of etcd's gateway is gRPC, whose errors have status 200 and would look like success. */
 export function isGrpc(headers: RequestHeaders): boolean {
   return (
     headers.get("content-type")?.startsWith("application/grpc") === true &&
