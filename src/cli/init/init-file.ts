@@ -1,5 +1,5 @@
 import { stringify } from "yaml";
-import { type Address, formatAddress, isIp, isLocalhost } from "../../address/address.ts";
+import { type Address, formatAddress, isIp, isLocalhost, isLoopbackAddress } from "../../address/address.ts";
 import type { Me } from "./init-questions.ts";
 
 export interface Answers {
@@ -28,6 +28,8 @@ export function configurationOf(answers: Answers): string {
   const { servers, me, dataDir, http, etcd, backupTo, backupKey, rejoin, secure, clusterKey } = answers;
   const part = (comment: string, setting: object) => `# ${comment}\n${stringify(setting, { lineWidth: 0 })}`;
   const listen = listenOf(answers);
+  // A secure server speaks all protocols by default.
+  const isLocalOnly = secure === undefined && servers.length === 1 && isLoopbackAddress(servers[0]!);
   return [
     part(
       'This server\'s index in the list below, from 0. With "hostname", the name of the machine decides.',
@@ -39,6 +41,11 @@ export function configurationOf(answers: Answers): string {
     listen &&
       part("All addresses of this machine, because its own host name may resolve to a loopback address.", {
         listen,
+      }),
+    isLocalOnly &&
+      http !== "off" &&
+      part("Lets every language use this server's port. Beyond loopback, this needs secure: true.", {
+        protocols: ["native", "http", "etcd"],
       }),
     part("The directory of this server's data.", { dataDir }),
     part(
