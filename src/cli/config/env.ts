@@ -48,7 +48,10 @@ export const envCommand = defineCommand({
       value: "FILE",
       summary: "write the URL's CA to this file; needed if the URL has one",
     },
-    { name: "shell", summary: "print quoted export lines for eval, which suit any path and password" },
+    {
+      name: "shell",
+      summary: "print lines for eval, which suit any path and password, and unset what the URL lacks",
+    },
   ],
   details: [
     "Prints ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_PASSWORD and ETCDCTL_CACERT, as far as the URL has them. Without",
@@ -65,7 +68,10 @@ export const envCommand = defineCommand({
     if ((settings.configPath ?? settings.user ?? settings.tls) !== undefined)
       throw usageError("env takes its login and its CA only from KVRAFT_URL", envCommand);
     if (context.environment["KVRAFT_URL"] === undefined)
-      throw usageError('KVRAFT_URL is not set; "kvraft user add NAME --url" prints a URL', envCommand);
+      throw usageError(
+        'KVRAFT_URL is not set; use kvraft://127.0.0.1:5001 for a local server, or a URL from "kvraft user add NAME --url"',
+        envCommand,
+      );
     if (flags.has("shell") && settings.format === "json")
       throw usageError("--shell and -o json are two formats; leave out one", envCommand);
     const { url, servers } = await resolveTarget(context, settings);
@@ -90,9 +96,9 @@ export const envCommand = defineCommand({
     const text =
       settings.format === "json"
         ? jsonLine(variables)
-        : Object.entries(variables)
-            .map(flags.has("shell") ? exportLineOf : plainLineOf)
-            .join("");
+        : flags.has("shell")
+          ? shellTextOf(variables)
+          : Object.entries(variables).map(plainLineOf).join("");
     if (login !== undefined) keepOutputPrivate(context, "the login");
     if (caPath) writeCa(caPath, tls.ca!);
     // One script then serves a laptop and production.
@@ -121,6 +127,16 @@ async function checkEtcdApi(server: Address): Promise<void> {
       ? "it uses TLS; begin the URL with kvrafts://"
       : `its main port does not serve etcd's API; ${protocolsAdvice}`;
   throw new KvraftError("CONFIG", `Cannot use ${address} for etcd's clients: ${problem}`);
+}
+
+/** Unsets what the URL lacks, or clients would send the login of an earlier URL to this cluster. */
+function shellTextOf(variables: Readonly<Record<string, string>>): string {
+  const absent = ["ETCDCTL_USER", "ETCDCTL_PASSWORD", "ETCDCTL_CACERT"].filter(
+    (name) => !(name in variables),
+  );
+  return [...Object.entries(variables).map(exportLineOf), ...absent.map((name) => `unset ${name}\n`)].join(
+    "",
+  );
 }
 
 function exportLineOf([name, value]: [string, string]): string {

@@ -84,7 +84,7 @@ export async function stopCluster(dataDir: string): Promise<boolean> {
   }
 }
 
-function isLocked(dataDir: string): boolean {
+export function isLocked(dataDir: string): boolean {
   const path = `${dataDir}/LOCK`;
   if (!existsSync(path)) return false;
   const lock = new BunDisk().lock(path);

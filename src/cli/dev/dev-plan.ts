@@ -87,6 +87,16 @@ export async function planDevCluster(
   return { dataDir, clusterId, ...choosePorts(wanted, count, world) };
 }
 
+/** Returns the servers of the cluster in the directory, or undefined if it has not formed, so that its ports may change. */
+export async function formedServersOf(
+  context: Context,
+  dataDir: string,
+  world: Pick<DevWorld, "clusterOf">,
+): Promise<readonly Address[] | undefined> {
+  const kept = await readKept(context, dataDir);
+  return kept !== undefined && keptCluster(dataDir, kept, world) !== undefined ? kept : undefined;
+}
+
 function freeServersFrom(first: number, count: number, { isFree }: DevWorld): Address[] {
   const servers = Array.from({ length: count }, (_, me) => ({ host, port: first + me }));
   const taken = servers.find(({ port }) => port > 65_535 || !isFree(port));
@@ -98,7 +108,11 @@ function freeServersFrom(first: number, count: number, { isFree }: DevWorld): Ad
   );
 }
 
-function keptCluster(dataDir: string, kept: readonly Address[], { clusterOf }: DevWorld): string | undefined {
+function keptCluster(
+  dataDir: string,
+  kept: readonly Address[],
+  { clusterOf }: Pick<DevWorld, "clusterOf">,
+): string | undefined {
   const clusters = kept.map((_, me) => clusterOf(serverDirectory(dataDir, me)));
   return clusters.find((clusterId) => clusterId !== undefined);
 }

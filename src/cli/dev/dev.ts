@@ -14,11 +14,12 @@ import { jsonLine } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { keepGoingFlag, runRepl } from "../prompt/repl.ts";
 import { verdictOn } from "../status/health.ts";
-import { detach, isDetached, stopCluster, stopOnRequest } from "./background.ts";
+import { detach, isDetached, isLocked, stopCluster, stopOnRequest } from "./background.ts";
 import { clusterOf, DevCluster, lockDirectory } from "./dev-cluster.ts";
 import {
   type DevPlan,
   type DevWorld,
+  formedServersOf,
   parseNodes,
   parsePort,
   planDevCluster,
@@ -31,6 +32,7 @@ const dataDirDefault = "data/dev";
 /** `dev` ends with an error when the servers have no leader after this many milliseconds. */
 const leaderMsMax = 30_000;
 const pollMs = 50;
+const startFlags = ["nodes", "port", "etcd", "listen"] as const;
 
 export const devCommand = defineCommand({
   name: "dev",
@@ -78,7 +80,8 @@ export const devCommand = defineCommand({
     "run until a signal ends the command. That suits a container.",
     "",
     "With --detach there is no REPL, and the servers run until kvraft dev --stop. The command prints a value for",
-    "--endpoints. With -o json it prints endpoints, url, http, etcd and dataDir.",
+    "--endpoints. With -o json it prints endpoints, url, http, etcd and dataDir. If the cluster already runs,",
+    "--detach --url prints its URL, unless you add --nodes, --port, --etcd, --listen or -o json.",
   ].join("\n"),
   examples: [
     "kvraft dev",
@@ -94,7 +97,12 @@ export const devCommand = defineCommand({
     if (call.flags.has("stop")) return stop(context, call, dataDir);
     if (call.flags.has("url") && !call.flags.has("detach"))
       throw usageError("--url needs --detach; without both, dev shows the URL above its REPL", devCommand);
-    if (call.flags.has("detach") && !isDetached()) return detach(context);
+    if (call.flags.has("detach") && !isDetached()) {
+      const url = await runningUrlOf(context, call, dataDir);
+      if (url === undefined) return detach(context);
+      context.stdout.write(`${url}\n`);
+      return exitStatus.done;
+    }
     ignoreUnusedSignals();
     const lock = lockDirectory(dataDir);
     const reservation = await reservePorts();
@@ -111,6 +119,14 @@ export const devCommand = defineCommand({
 });
 
 type DevCall = CallOf<typeof devCommand>;
+
+/** Returns the URL of the cluster that runs in the directory, if the call asks for nothing but a URL. */
+async function runningUrlOf(context: Context, call: DevCall, dataDir: string): Promise<string | undefined> {
+  const asksForMore = call.settings.format === "json" || startFlags.some((name) => call.flags.has(name));
+  if (!call.flags.has("url") || asksForMore || !isLocked(dataDir)) return undefined;
+  const servers = await formedServersOf(context, dataDir, { clusterOf });
+  return servers && clusterUrlOf({ servers });
+}
 
 async function runCluster(
   context: Context,
@@ -168,9 +184,7 @@ async function runCluster(
 }
 
 async function stop(context: Context, call: DevCall, dataDir: string): Promise<number> {
-  const other = (["detach", "nodes", "port", "etcd", "listen", "url"] as const).find((name) =>
-    call.flags.has(name),
-  );
+  const other = (["detach", ...startFlags, "url"] as const).find((name) => call.flags.has(name));
   if (other !== undefined)
     throw usageError(`--stop finds its cluster by --data-dir; leave out --${other}`, devCommand);
   const stopped = await stopCluster(dataDir);
@@ -184,7 +198,7 @@ function urlsOf({ listen }: DevPlan, ports: readonly number[]): string[] {
   return ports.map((port) => `http://${formatAddress({ host, port })}`);
 }
 
-function clusterUrlOf({ servers }: DevPlan): string {
+function clusterUrlOf({ servers }: Pick<DevPlan, "servers">): string {
   return `kvraft://${servers.map(formatAddress).join(",")}`;
 }
 

@@ -193,6 +193,8 @@ describe("dev in the background", () => {
     expect(await kvraft(["put", "a", "1", "-e", url])).toMatchObject({ code: 0 });
     expect(await (await fetch(`${http[2]}/v1/kv/a`)).text()).toContain("1");
 
+    expect(await dev(first, "--detach", "--url")).toMatchObject({ code: 0, stdout: `${url}\n` });
+    expect(await dev(first, "--detach", "--url", "--etcd")).toMatchObject({ code: 2, stdout: "" });
     expect(await dev(first, "--detach")).toMatchObject({
       code: 2,
       stdout: "",

@@ -105,6 +105,23 @@ test("env --shell gives a shell any path and any password", async () => {
   expect(Bun.spawnSync(["sh", "-c", script, "sh", stdout]).stdout.toString()).toBe(`${password}\n${path}\n`);
 });
 
+test("env --shell removes the login and the CA of an earlier URL", async () => {
+  const first = await kvraft("env --shell --write-ca ca.crt", { KVRAFT_URL: url });
+  const second = await kvraft("env --shell", { KVRAFT_URL: "kvrafts://db9" });
+  const script = 'eval "$1"; eval "$2"; env | grep ^ETCDCTL_';
+  const shell = Bun.spawnSync(["sh", "-c", script, "sh", first.stdout, second.stdout]);
+  expect(shell.stdout.toString()).toBe("ETCDCTL_ENDPOINTS=https://db9:5001\n");
+});
+
+test("env accepts the single server that init configures", async () => {
+  const [port, http] = freePorts(2);
+  const variables = { KVRAFT_URL: `kvraft://127.0.0.1:${port}` };
+  await kvraft(`init local.yml --servers localhost:${port} --http 127.0.0.1:${http} --data-dir local`);
+  track(Bun.spawn([binary, "server", "local.yml"], { cwd, stderr: "ignore" }));
+  expect((await kvraft("health --wait 60s", variables)).status).toBe(0);
+  expect(await kvraft("env", variables)).toMatchObject({ stderr: "", status: 0 });
+});
+
 test.each([
   ["", false],
   ["protocols: [native, http]", false],

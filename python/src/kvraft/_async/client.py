@@ -59,7 +59,10 @@ def connect(url: str | None = None, *, timeout: Duration = 10, connections: int 
     if url is None:
         url = os.environ.get("KVRAFT_URL")
         if not url:
-            raise ValueError('KVRAFT_URL is not set, or empty; "kvraft user add NAME --url" prints a URL')
+            raise ValueError(
+                "KVRAFT_URL is not set, or empty; use kvraft://127.0.0.1:5001 for a local server, "
+                'or a URL from "kvraft user add NAME --url"'
+            )
     parsed = parse_url(url)
     parsed.check_authorities()
     return Client(Cluster(parsed, seconds_of("timeout", timeout), whole("connections", connections, 1)))
