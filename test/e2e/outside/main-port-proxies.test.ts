@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { TestCa } from "../../support/certificates.ts";
 import { binary } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
 import { installPythonPackages } from "../../support/processes/install.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
@@ -117,4 +118,17 @@ with kvraft.connect(timeout=60) as db:
     expect(await outputOf([python, "-Bc", program], { env })).toBe("locked\n");
     expect(proxy.log()).not.toContain("DOWN");
   });
+});
+
+test("with the manual's settings, HAProxy gets the probes of a member that is not ready", async () => {
+  await using forming = new Cluster({ key: cluster.key, nodes: 3 });
+  forming.servers[0].start();
+  await until("the port is open", () => forming.logOf(0).includes("on the main port"));
+  const listen = `127.0.0.1:${freePorts(1)[0]}`;
+  const plan = { listen, member: forming.address(0), tls: { ...own, clusterCa }, checkAlpn: "http/1.1" };
+  const { command, env } = await proxies.HAProxy(plan);
+  await using proxy = background(command, { env });
+  await until("the check passes", () => proxy.log().includes("succeeded"), hangMs, proxy.log);
+  const curl = ["curl", "-sS", "--noproxy", "*", "--cacert", own.ca, `https://${listen}/livez`];
+  expect(await outputOf(curl)).toBe("ok\n");
 });

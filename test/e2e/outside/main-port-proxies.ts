@@ -10,6 +10,8 @@ export interface ProxyPlan {
   readonly member: string;
   /** The files of the proxy's own certificate, and the cluster's CA. Without them, TLS is passed through. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly clusterCa: string };
+  /** The protocol of HAProxy's health checks. */
+  readonly checkAlpn?: string;
 }
 
 function saved(name: string, text: string): string {
@@ -45,14 +47,14 @@ async function traefik({ listen, member, tls }: ProxyPlan) {
   return { command, env: {} };
 }
 
-async function haproxy({ listen, member, tls }: ProxyPlan) {
+async function haproxy({ listen, member, tls, checkAlpn = "h2" }: ProxyPlan) {
   const { root, environment } = await installDebianPackages("haproxy");
   const pem = tls && saved("proxy.pem", readFileSync(tls.cert, "utf8") + readFileSync(tls.key, "utf8"));
   const lines = tls
     ? `mode http
       bind ${listen} ssl crt ${pem} alpn h2,http/1.1
       option httpchk GET /livez
-      server one ${member} ssl ca-file ${tls.clusterCa} alpn h2,http/1.1 check check-alpn h2 inter 200 fall 1`
+      server one ${member} ssl ca-file ${tls.clusterCa} alpn h2,http/1.1 check check-alpn ${checkAlpn} inter 200 fall 1`
     : `mode tcp
       bind ${listen}
       option ssl-hello-chk

@@ -10,7 +10,8 @@ const streamsMax = 16;
 
 /**
  * Holds a new connection of HTTP/2 until `release` settles. Resolves earlier, with true, if a request arrives that is not
- * gRPC: probes, curl and proxies do not wait for the server's settings, as gRPC does. It takes no input, and sends nothing.
+ * gRPC: curl does not wait for the server's settings, as gRPC does. HAProxy waits too, and cannot be told from gRPC, so it
+ * must offer HTTP/1.1. The function takes no input, and sends nothing.
  */
 export async function holdUnlessPlain(
   socket: SocketStream,
