@@ -119,7 +119,7 @@ test("a member has one row, and a default address has one only if it is a member
   expect(await user.run("kvraft scrub; echo $?")).toMatch(/^\S+ +sound .*\n0\n$/);
   expect(rolesIn(await user.run("kvraft status -e localhost:5001,localhost:5002"))).toEqual([
     "leader",
-    "unreachable",
+    "unlisted",
   ]);
   for (const n of [2, 3]) await serve(n, "--join localhost:5001");
   for (const n of [2, 3])
