@@ -118,6 +118,8 @@ test("a waiter outlasts an outage that is longer than its timeout, and joins aga
   const held = await stage.each((driver) => stage.admin.lock(driver.own("lock"), { ttlMs: neverMs }));
   const waits = stage.each((driver) => driver.call("lock", driver.own("lock"), 3_000));
   await stage.each((driver) => awaitQueue(stage, driver.own("lock"), 2));
+  // Until a call has seen that it must wait, an outage fails it as any other call.
+  await until("the waits", async () => (await stage.admin.status())[0].watches >= stage.drivers.length);
   stage.relays[0]!.stop();
   await stage.each((driver) => awaitQueue(stage, driver.own("lock"), 1));
   await Bun.sleep(6_000);
