@@ -131,7 +131,11 @@ export class ServerSecurity {
       keyLogin: {
         ...derived.credentials,
         untrusted: 'it has another cluster key, or lacks "secure: true"',
-        check: (connection) => void this.#toOtherSite.add(connection),
+        check: (connection) => {
+          this.#toOtherSite.add(connection);
+          // A reload during the handshake has not seen this connection.
+          return this.#problemOfClient(connection);
+        },
       },
       ca: () => derived.ca,
     };
