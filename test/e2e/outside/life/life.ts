@@ -131,9 +131,11 @@ export class Life {
 
   async begin(): Promise<void> {
     const server = new Server(this.site.machines[0], "localhost:5001");
-    if (this.habits.beginsWithPreviousRelease) server.program = await programOf(previousRelease);
+    const { beginsWithPreviousRelease } = this.habits;
+    if (beginsWithPreviousRelease) server.program = await programOf(previousRelease);
     this.site.servers.push(server);
-    server.write(...readmeFile);
+    // The previous release takes that setting only from a secure server.
+    server.write(...readmeFile.filter((line) => !beginsWithPreviousRelease || !line.startsWith("protocols")));
     server.start();
   }
 
@@ -142,8 +144,12 @@ export class Life {
     const [first] = site.servers;
     // A careless user only opens the port, and leaves the member at localhost.
     if (habits.hasMachines && first.address.startsWith("localhost")) {
-      if (habits.heedsWarnings || first.file.size > readmeFile.length) await this.leaveLoopback(first);
-      else await this.restart([first], () => first.write(`listen: 0.0.0.0:${portOf(first)}`));
+      const isEdited = [...first.file.keys()].some((key) => !readmeFile.some((line) => line.startsWith(key)));
+      if (habits.heedsWarnings || isEdited) await this.leaveLoopback(first);
+      else {
+        await this.restart([first], () => first.write(`listen: 0.0.0.0:${portOf(first)}`));
+        await settle(this);
+      }
     }
     while (site.servers.length < 3) {
       const machine = site.machines.find(

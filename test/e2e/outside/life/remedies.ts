@@ -63,6 +63,13 @@ const byRefusal: [RegExp, Remedy][] = [
   [/aside, start it with --join \S+, and run kvraft member replace/, (life, server) => life.replace(server)],
   [/set "dataDir: /, async (_, server, text) => restartWith(server, /"(dataDir: [^"]*)"/.exec(text)[1])],
   [
+    /remove protocols/,
+    async (_, server) => {
+      server.file.delete("protocols");
+      restartWith(server);
+    },
+  ],
+  [
     /list it at index/,
     async (_, server, text) => {
       const index = Number(/list it at index (\d+)/.exec(text)[1]);
