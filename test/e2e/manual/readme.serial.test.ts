@@ -63,8 +63,8 @@ test("both READMEs have the same code, links, figures and structure", () => {
   expect(outline("README.zh-CN.md")).toEqual(outline("README.md"));
 });
 
-test("the README's Go code is a part of the sample that the tests run", () => {
-  const [, shown] = /```go\n(.*?)```/s.exec(textOf("README.md"));
+test("the guide's Go code that connects is a part of the sample that the tests run", () => {
+  const [, shown] = /```go\n(.*?)```/s.exec(textOf("docs/go.md"));
   expect(textOf("test/e2e/outside/go/sample/connect.go")).toContain(shown);
 });
 
