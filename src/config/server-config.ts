@@ -139,7 +139,8 @@ function checkProtocols(file: Mapping, config: MainPortConfig): void {
       file.refuse(
         "protocols",
         name,
-        `it only with secure: true, or with a main port on loopback; otherwise remove protocols, and use the setting ${name}`,
+        "it only with secure: true, or with a main port on loopback; " +
+          `otherwise remove protocols, and use the setting ${name}`,
       );
 }
 
