@@ -8,36 +8,45 @@ import type { Replica } from "../replica.ts";
 /** Members dial a missing member about once a second. After this many ms without a dial, they have stopped. */
 const diallingEndsMs = 5_000;
 
+/** The cluster of a member that has dialled, and that member's address for clients. */
+interface Dialler {
+  readonly clusterId: string;
+  readonly address: Address;
+}
+
 /**
  * The dials of another cluster that takes this server for its member. Most likely the server has lost its data directory,
  * and its configuration lists only itself, so it could not find that cluster.
  */
 export class ForeignDials {
   readonly #clock: Clock;
-  #last: { readonly clusterId: string; readonly address: Address; readonly atMs: number } | undefined;
+  #last: (Dialler & { readonly atMs: number }) | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** The cluster, and the address for clients of the member that has dialled last. */
-  get dialler(): { readonly clusterId: string; readonly address: Address } | undefined {
+  #dialler(): Dialler | undefined {
     return this.#last && this.#clock.monotonicMs() - this.#last.atMs < diallingEndsMs
       ? this.#last
       : undefined;
   }
 
-  /** Returns whether the hello is that of a member of another cluster than `own`. */
-  hears({ purpose, clusterId, address = "", clientAddress = address }: Hello, own: string): boolean {
+  /** Returns the sender of the hello if it is a member of another cluster than `own`. */
+  hears(
+    { purpose, clusterId, address = "", clientAddress = address }: Hello,
+    own: string,
+  ): Dialler | undefined {
     const found = purpose === "control" ? parseFindableAddress(clientAddress) : undefined;
-    if (found === undefined || clusterId === noId || clusterId === own) return false;
+    if (found === undefined || clusterId === noId || clusterId === own) return undefined;
     this.#last = { clusterId, address: found, atMs: this.#clock.monotonicMs() };
-    return true;
+    return this.#last;
   }
 
   /** Whether the node must refuse clients. Only a cluster of one that never had a write does, because it loses nothing. */
   isYieldedTo({ config, identity, members, machine }: Replica): boolean {
-    if (this.dialler === undefined || this.dialler.clusterId === identity.clusterId) return false;
+    const dialler = this.#dialler();
+    if (dialler === undefined || dialler.clusterId === identity.clusterId) return false;
     // A secure cluster adds one user and enables authentication by itself.
     const hasUsers = machine.users.meta.isEnabled && machine.users.byName.size > (config.secure ? 1 : 0);
     const hasData = machine.revision > 1 || machine.leases.size > 0 || hasUsers;
@@ -45,7 +54,7 @@ export class ForeignDials {
   }
 
   conditionOf({ identity }: Replica, yields: boolean): ConditionDetails | undefined {
-    const { clusterId, address } = this.dialler ?? {};
+    const { clusterId, address } = this.#dialler() ?? {};
     if (address === undefined || clusterId === identity.clusterId) return undefined;
     const member = formatAddress(address);
     const dials = `${member} of cluster ${clusterId} dials this server as its member`;

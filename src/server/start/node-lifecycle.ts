@@ -190,8 +190,9 @@ export class NodeLifecycle {
 
   /** Called for each hello of a trusted peer. A member of another cluster may miss this server. */
   heard(hello: Hello): void {
-    if (this.#isStopped || !this.#foreignDials.hears(hello, this.identity.clusterId)) return;
-    const { clusterId, address } = this.#foreignDials.dialler!;
+    const dialler = this.#isStopped ? undefined : this.#foreignDials.hears(hello, this.identity.clusterId);
+    if (dialler === undefined) return;
+    const { clusterId, address } = dialler;
     const { state, origin } = this.identity;
     const isSearching = this.#formation !== undefined && state === "alone" && origin === undefined;
     if (!isSearching || this.#options.config.rejoin === undefined || this.others.length > 0)
