@@ -116,10 +116,17 @@ test("a waiter outlasts an outage that is longer than its timeout, and joins aga
   await using stage = await Stage.start(1);
   await stage.connect(2_000);
   const held = await stage.each((driver) => stage.admin.lock(driver.own("lock"), { ttlMs: neverMs }));
-  const waits = stage.each((driver) => driver.call("lock", driver.own("lock"), 3_000));
-  await stage.each((driver) => awaitQueue(stage, driver.own("lock"), 2));
-  // Until a call has seen that it must wait, an outage fails it as any other call.
-  await until("the waits", async () => (await stage.admin.status())[0].watches >= stage.drivers.length);
+  const watches = async () => (await stage.admin.status())[0].watches;
+  await until("each holder watches its key", async () => (await watches()) === held.length);
+  const calls = [];
+  // Until a call has seen that it must wait, an outage fails it as any other call. Its watch shows that it has.
+  for (const driver of stage.drivers) {
+    const before = await watches();
+    calls.push(driver.call("lock", driver.own("lock"), 3_000));
+    await awaitQueue(stage, driver.own("lock"), 2);
+    await until(`${driver.form} waits`, async () => (await watches()) > before);
+  }
+  const waits = stage.each((_, at) => calls[at]);
   stage.relays[0]!.stop();
   await stage.each((driver) => awaitQueue(stage, driver.own("lock"), 1));
   await Bun.sleep(6_000);
