@@ -4,6 +4,7 @@ import { cleanUp, temporaryDirectory } from "../../../support/processes/processe
 import { root } from "../../page-shell.ts";
 import { previousRelease } from "../release-programs.ts";
 import { factsOf, factsOfRelease } from "./surface-facts.ts";
+import { comparePythonPackages, pythonPackageOf } from "./surface-python.ts";
 import { comparePackages, packageOf } from "./surface-types.ts";
 
 // Goal: this build keeps what docs/reference/stability.md lists. Method: all that the previous release shows of its public
@@ -42,11 +43,14 @@ describe(`the binary keeps from ${previousRelease}`, () => {
 });
 
 /** The changelog has an upgrade step for each of these. */
-const intendedBreaks = [];
+const intendedBreaks = {
+  javascript: [],
+  python: ["kvraft.Client.scan: may now give Scan[Any]", "kvraft.aio.Client.scan: may now give Scan[Any]"],
+};
 
 test(`the library keeps the exports of ${previousRelease}, and their types`, async () => {
   const { breaks, exportCount } = comparePackages(await packageOf(previousRelease), root);
-  expect(breaks.sort()).toEqual(intendedBreaks.toSorted());
+  expect(breaks.sort()).toEqual(intendedBreaks.javascript.toSorted());
   expect(exportCount).toBeGreaterThan(100);
 });
 
@@ -75,4 +79,31 @@ test("the comparison of types finds what breaks an application, and allows addit
   }
   const expected = cases.flatMap(([, , message]) => (message ? [`kvraft: ${message}`] : []));
   expect(comparePackages(...directories).breaks.sort()).toEqual(expected.sort());
+});
+
+test(`the Python client keeps the names of ${previousRelease}, and their signatures`, async () => {
+  const old = await pythonPackageOf(previousRelease);
+  const { breaks, nameCount } = await comparePythonPackages(old, `${root}/python/src`);
+  expect(breaks).toEqual(intendedBreaks.python.toSorted());
+  expect(nameCount).toBeGreaterThan(150);
+});
+
+test("the comparison of Python packages finds what breaks an application, and allows additions", async () => {
+  const cases = [
+    ["def gone(): ...", "def added(): ...", "gone: Public object was removed"],
+    ["class A: x: int", "class A: y: int", "A.x: Public object was removed"],
+    ["def b(*, x=1): ...", "def b(*, y=1): ...", "b(x): Parameter was removed"],
+    ["def c(x=1): ...", "def c(x=2): ...", "c(x): Parameter default was changed"],
+    ["def d(): ...", "def d(x): ...", "d(x): Parameter was added as required"],
+    ["def e() -> str: ...", "def e() -> str | None: ...", "e: may now give None"],
+    ["type K = str | int\ndef f(x: K): ...", "type K = str\ndef f(x: K): ...", "f(x): no longer takes int"],
+    ["def g(): ...", "async def g(): ...", "g: async was added or removed"],
+    ["def h(x: str) -> str | None: ...", "def h(x: str | int, y=1) -> str: ..."],
+    ["def _private(): ...", ""],
+  ];
+  const directories = [temporaryDirectory(), temporaryDirectory()];
+  for (const [index, directory] of directories.entries())
+    await Bun.write(`${directory}/kvraft/__init__.py`, cases.map((each) => each[index]).join("\n"));
+  const expected = cases.flatMap(([, , message]) => (message ? [`kvraft.${message}`] : []));
+  expect((await comparePythonPackages(...directories)).breaks).toEqual(expected.sort());
 });
