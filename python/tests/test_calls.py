@@ -1,4 +1,6 @@
 import copy
+import dataclasses
+import pickle
 import shutil
 import statistics
 import threading
@@ -59,6 +61,21 @@ def test_a_transaction_returns_the_results_of_its_branch(db):
     assert (first.succeeded, first.results) == (True, [None, 3, 0])
     assert (second.succeeded, second.results) == (False, [db.get_record("shop/o"), None])
     assert db.txn(when=[kvraft.value("shop/o", "=", "me"), kvraft.exists("shop/n")])
+
+
+def test_a_scan_has_the_records_of_gets_whatever_their_bytes_and_lifetimes(db):
+    with db.lease(ttl=600) as lease:
+        values = [b"", b"\xff\n\x00", '"\u2028ü\n'.encode(), b"x" * 700_000, b"y" * 700_000, b"last"]
+        keys = [b"shop/%d\n\xfe" % at for at in range(len(values))]
+        db.put_many(dict.fromkeys(keys, "first"))
+        for key, value, lifetime in zip(keys, values, [{}, {"ttl": 600}, {"lease": lease}] * 2, strict=True):
+            db.put(key, value, **lifetime)
+        records = list(db.scan(prefix="shop/"))
+        assert records == [db.get_record(key) for key in keys]
+        assert [record.value for record in records] == values
+        assert pickle.loads(pickle.dumps(records)) == records
+        with pytest.raises(dataclasses.FrozenInstanceError):
+            records[0].value = b""
 
 
 def test_a_scan_shows_one_revision_and_a_large_prefix_is_deleted(db):

@@ -1,11 +1,15 @@
 """What the calls return, and how it is read from an answer."""
 
 import base64
+import io
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
+
+COLUMNS = "application/vnd.kvraft.columns"
+_COLUMN_NAMES = ("keyBytes", "valueBytes", "created", "modified", "count", "lease", "expires")
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +91,23 @@ def record_of(fields: dict[str, Any]) -> Record:
     record.expires = datetime.fromisoformat(fields["expires"]) if "expires" in fields else None
     record.__class__ = Record
     return record  # type: ignore[no-any-return]
+
+
+def read_columns(body: bytes) -> tuple[dict[str, Any], list[Record]]:
+    """Returns the fields and the records of a page in the form `COLUMNS`."""
+    source = io.BytesIO(body)
+    page = json.loads(source.readline())
+    columns, read, records = page["columns"], source.read, []
+    for key_bytes, value_bytes, created, modified, count, lease, expires in zip(
+        *[columns[name] for name in _COLUMN_NAMES], strict=True
+    ):
+        record = _RecordDraft()
+        record.key, record.value = read(key_bytes), read(value_bytes)
+        record.created, record.modified, record.count = created, modified, count
+        record.lease, record.expires = lease, expires and datetime.fromisoformat(expires)
+        record.__class__ = Record
+        records.append(record)
+    return page, records
 
 
 def listed_key_of(fields: dict[str, Any]) -> ListedKey:

@@ -9,7 +9,7 @@ from typing import Any, Self, overload
 from .._entry import Entry
 from .._errors import Compacted, Error
 from .._http import NoAnswer, now, reraise_from_handler
-from .._records import Change, field_bytes
+from .._records import Change, record_of
 from .._values import Duration, Key, Query, key_bytes, seconds_of, whole
 from .cluster import Cluster, Request
 from .runtime import Background, Signal
@@ -250,8 +250,9 @@ class Cache[V](Mapping[str, V]):
         stored: dict[str, bytes] = {}
         values: dict[str, V] = {}
         size = 0
-        scan = Scan(self._cluster, request, _item_of, timeout=timeout)
-        async for name, value in scan:
+        scan = Scan(self._cluster, request, record_of, timeout=timeout)
+        async for record in scan:
+            name, value = _name_of(record.key), record.value
             stored[name] = value
             size = self._checked(size + _size_of(name, value))
             is_known = self._stored.get(name) == value
@@ -313,10 +314,6 @@ class Cache[V](Mapping[str, V]):
 
 def _name_of(key: bytes) -> str:
     return key.decode(errors="surrogateescape")
-
-
-def _item_of(fields: dict[str, Any]) -> tuple[str, bytes]:
-    return fields.get("key") or _name_of(field_bytes(fields, "key")), field_bytes(fields, "value")
 
 
 def _size_of(name: str, value: bytes) -> int:

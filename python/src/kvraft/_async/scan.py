@@ -2,9 +2,10 @@ import math
 from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, Self
+from typing import Any, Self, cast
 from urllib.parse import parse_qsl
 
+from .._records import COLUMNS, read_columns
 from .._values import Query
 from .cluster import Cluster, Request
 
@@ -22,6 +23,7 @@ class Scan[R]:
         limit: float = math.inf,
         timeout: float | None = None,
     ) -> None:
+        """`read` makes a row from JSON. It must be `record_of` unless the query lists only keys."""
         assert isinstance(first.query, dict)
         self._cluster, self._first, self._read = cluster, first, read
         self._left, self._timeout = limit, timeout
@@ -49,9 +51,15 @@ class Scan[R]:
 
     async def _fetch(self, query: Query) -> None:
         rows = int(min(self._left, _PAGE_ROWS_MAX))
-        request = replace(self._first, query=query | {"limit": max(1, rows)})
-        page = (await self._cluster.call(request, self._timeout)).json()
-        records = deque(map(self._read, page["records"][:rows]))
+        request = replace(self._first, query=query | {"limit": max(1, rows)}, headers={"Accept": COLUMNS})
+        response = await self._cluster.call(request, self._timeout)
+        listed: list[R]
+        if response.headers.get("content-type") == COLUMNS:
+            page, listed = cast(Any, read_columns(response.body))
+        else:
+            page = response.json()
+            listed = [*map(self._read, page["records"])]
+        records = deque(listed[:rows])
         left = self._left - len(records)
         following: Query | None = None
         if page["more"] and left > 0:

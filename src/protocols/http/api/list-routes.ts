@@ -9,6 +9,7 @@ import type { KeyRange } from "../../../wire/key-range.ts";
 import { badRequest } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { jsonField, originJson, recordJson, versionJson } from "../../json/records.ts";
+import { columnsDescription, columnsOf, columnsType } from "./columns.ts";
 import { atRevision } from "./key-routes.ts";
 import { ListPage } from "./list-page.ts";
 import type { GivenParameters } from "./parameters.ts";
@@ -27,6 +28,7 @@ export const listRoutes: readonly Route[] = [
     name: "list",
     kind: "range",
     summary: "List keys in order, one page at a time, or count them",
+    description: columnsDescription,
     query: [
       "prefix",
       "start",
@@ -67,17 +69,24 @@ async function list(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord | Bytes>(call);
   const { revision, rest } = await readRange(call, page);
   const nextQuery = rest && queryOf({ ...given, revision, ...boundsOf(rest) });
+  const following = { next: nextQuery && path + nextQuery, nextQuery };
+  const headers = { "Kvraft-Revision": `${revision}` };
+  const hasPrefixes = (given.separator ?? given.separators) !== undefined;
+  if (call.headers.get("accept") === columnsType && !given.keys && !hasPrefixes) {
+    const fields = { revision, ...following, more: page.more };
+    const body = await call.turns.run(() => columnsOf(fields, page.rows as ScannedRecord[]));
+    return { status: 200, headers: { "Content-Type": columnsType, ...headers }, body };
+  }
   const records = page.rows.filter((row): row is ScannedRecord => !(row instanceof Uint8Array));
   const prefixes = page.rows.filter((row) => row instanceof Uint8Array);
   return page.response(
     () => ({
       revision,
       records: records.map((row) => (given.keys ? jsonField("key", row.key) : recordJson(row.key, row))),
-      folders: (given.separator ?? given.separators) && prefixes.map((key) => jsonField("key", key)),
-      next: nextQuery && path + nextQuery,
-      nextQuery,
+      folders: hasPrefixes ? prefixes.map((key) => jsonField("key", key)) : undefined,
+      ...following,
     }),
-    { "Kvraft-Revision": `${revision}` },
+    headers,
   );
 }
 

@@ -102,6 +102,7 @@ function operationOf({
   name,
   path,
   summary,
+  description,
   query = [],
   required,
   headers = [],
@@ -114,6 +115,7 @@ function operationOf({
   return {
     operationId: name,
     summary,
+    description,
     security: isPublic && [],
     parameters: [
       ...inPath.map((each) => parameterOf(each, "path")),

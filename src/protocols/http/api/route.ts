@@ -27,6 +27,7 @@ export interface Route {
   /** The OpenAPI `operationId`, which client generators use as the method name. */
   readonly name: string;
   readonly summary: string;
+  readonly description?: string;
   readonly query?: readonly ParameterName[];
   /** The parameters of `query` that this route needs, each as the OpenAPI document describes it here. */
   readonly required?: {

@@ -38,6 +38,42 @@ test("a reverse list has the rows of the forward list, with any bounds and any s
   }
 });
 
+test("a list in columns has the page of JSON, and only a client that asks for exactly that form gets it", async () => {
+  const { world, client, json } = await start(1, ["a", "c", "d"]);
+  await world.wait(client.put("b\n", Uint8Array.of(0xff, 10, 0), { ttlMs: 600_000 }));
+  await world.wait(client.put("c", ""));
+  const type = "application/vnd.kvraft.columns";
+  const ask = (query: string, Accept = type) => world.ask(`GET /v1/kv?${query}`, { headers: { Accept } });
+  const [answer, { records, ...page }] = [await ask("limit=3"), await json("GET /v1/kv?limit=3")];
+  const [, line, bytes] = /^(.*?)\n(.*)$/s.exec(answer.body);
+  const column = (name: string) => records.map((record) => record[name] ?? null);
+  expect([answer.header("Content-Type"), answer.header("Kvraft-Revision")]).toEqual([
+    type,
+    `${page.revision}`,
+  ]);
+  expect([page.more, column("expires")]).toEqual([true, [null, expect.any(String), null]]);
+  expect(JSON.parse(line)).toEqual({
+    ...page,
+    columns: {
+      keyBytes: [1, 2, 1],
+      valueBytes: [1, 3, 0],
+      ...Object.fromEntries(
+        ["created", "modified", "count", "lease", "expires"].map((name) => [name, column(name)]),
+      ),
+    },
+  });
+  expect(bytes).toBe("avb\n\xff\n\0c");
+  for (const [query, accept] of [
+    ["keys=1"],
+    ["count=1"],
+    ["separator=/"],
+    ["separators=/"],
+    ["", "*/*"],
+    ["", `${type};q=0`],
+  ])
+    expect((await ask(query, accept)).header("Content-Type")).toBe("application/json");
+});
+
 test("after with reverse is refused, because it could mean either side of the key", async () => {
   const { world, json } = await start(1, ["a", "b", "c"]);
   for (const query of ["after=b&reverse=1", "after=b&reverse=1&separator=/", "after=&reverse=1"]) {
