@@ -117,6 +117,25 @@ def test_a_child_of_a_fork_cannot_take_the_events_of_its_parent(run):
     assert run(program) == "refused\n1\n"
 
 
+def test_events_that_have_arrived_are_for_neither_a_child_nor_a_closed_watch(run):
+    program = """
+        db = kvraft.connect(timeout=60)
+        revision = db.put_many({"shop/1": "", "shop/2": "", "shop/3": ""})
+        with db.watch(prefix="shop/", after=revision - 1) as events:
+            next(events)
+            if os.fork() == 0:
+                try:
+                    next(events)
+                except RuntimeError:
+                    print("refused", flush=True)
+                os._exit(0)
+            os.wait()
+            print(next(events).key.decode())
+        print(list(events))
+    """
+    assert run(program) == "refused\nshop/2\n[]\n"
+
+
 def test_a_child_of_a_fork_cannot_read_the_cache_of_its_parent(run):
     program = """
         db = kvraft.connect(timeout=60)

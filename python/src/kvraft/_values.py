@@ -67,10 +67,12 @@ def _decode_part(text: str) -> str | int | datetime:
 
 
 def key_bytes(key: Key) -> bytes:
+    if isinstance(key, str):
+        return key.encode()
+    if isinstance(key, bytes):
+        return bytes(key)
     if isinstance(key, tuple):
         return encode_key(key)
-    if isinstance(key, str | bytes):
-        return bytes_of(key)
     raise TypeError(f"Cannot use a {type(key).__name__} as a key: wanted a str, bytes or a tuple")
 
 
@@ -93,7 +95,7 @@ def range_query(prefix: Key | None, start: Key | None, end: Key | None) -> Query
 def bytes_of(value: Value) -> bytes:
     if isinstance(value, str):
         return value.encode()
-    if isinstance(value, bytes | bytearray | memoryview):
+    if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     raise TypeError(f"Cannot store a {type(value).__name__}: wanted a str or bytes; use put_json for others")
 

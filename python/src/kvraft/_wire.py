@@ -10,6 +10,16 @@ import httptools
 from ._http import NOT_HTTP, NoAnswer, Response, Unusable
 
 _RECORD_BYTES_MAX = 16 * 1024
+_IGNORED_HEADERS = {
+    b"Cache-Control",
+    b"Content-Length",
+    b"Content-Security-Policy",
+    b"Cross-Origin-Resource-Policy",
+    b"Date",
+    b"ETag",
+    b"X-Content-Type-Options",
+}
+"""These are most headers of an answer, and not worth decoding."""
 
 # A child of a fork would inherit the locks that OpenSSL holds for another thread's handshake, so a fork waits for this one.
 _openssl = threading.RLock()
@@ -117,7 +127,8 @@ class Parser:
         self.is_reusable &= not self.is_complete
 
     def on_header(self, name: bytes, text: bytes) -> None:
-        self._headers[name.decode("latin-1").lower()] = text.decode("latin-1")
+        if name not in _IGNORED_HEADERS:
+            self._headers[name.decode("latin-1").lower()] = text.decode("latin-1")
 
     def on_headers_complete(self) -> None:
         self._status = self._parser.get_status_code()

@@ -117,7 +117,7 @@ class Socket(asyncio.BufferedProtocol):
                 raise self._failure
             if not is_in_time:
                 raise TimedOut
-            self._waiter = self._loop.create_future()
+            self._waiter = asyncio.Future(loop=self._loop)
             is_in_time = await _await_settled(self._waiter, timeout)
 
     def _wake(self) -> None:
@@ -226,13 +226,15 @@ class Signal:
             loop = waiter.get_loop()
             # Waking a loop costs system calls. Only a running task proves that it is awake.
             if loop is asyncio._get_running_loop() and asyncio.current_task():
-                with contextlib.suppress(asyncio.InvalidStateError):
+                try:
                     waiter.set_result(True)
+                except asyncio.InvalidStateError:
+                    pass
             elif not loop.is_closed():
                 loop.call_soon_threadsafe(_settle, waiter, True)
 
     async def wait(self, timeout: float) -> bool:
-        waiter = asyncio.get_running_loop().create_future()
+        waiter: asyncio.Future[bool] = asyncio.Future()
         self._waiters.append(waiter)
         try:
             return self.is_set or await _await_settled(waiter, timeout) or self.is_set

@@ -79,6 +79,9 @@ class Watch:
         return self
 
     async def __anext__(self) -> Event:
+        # Most events of a replay have arrived already, and the checks of `_read` cost more than decoding them.
+        if self._is_open and self._pid == os.getpid() and not self._reader.locked() and self._events:
+            return self._events.popleft()
         if (event := await self._read(self._take_event, math.inf)) is None:
             raise StopAsyncIteration
         return event

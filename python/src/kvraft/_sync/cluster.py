@@ -169,8 +169,9 @@ class Cluster:
         finally:
             try:
                 lane.leave(call.ticket)
-            finally:
+            except BaseException:
                 lane.leave(call.ticket)
+                raise
             if call.waiting is not None:
                 call.waiting.close()
         code = "Closed" if self.is_closed else "Unreachable" if is_hopeless else "Deadline"

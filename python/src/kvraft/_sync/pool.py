@@ -35,12 +35,16 @@ class Queue:
         return ticket in self._tickets[: self._size]
 
     def leave(self, ticket: Signal) -> None:
-        """A signal handler's exception can end this at any point, so call it again in a `finally` of its own."""
+        """A signal handler's exception can end this at any point, so call it again after an exception."""
         if ticket in self._tickets:
             self._tickets.remove(ticket)
-        for admitted in self._tickets[: self._size]:
-            if not admitted.is_set:
-                admitted.set()
+        admitted = self._tickets[: self._size]
+        # Tickets are set in their order, so only the last ones can be unset.
+        first_unset = len(admitted)
+        while first_unset > 0 and not admitted[first_unset - 1].is_set:
+            first_unset -= 1
+        for each in admitted[first_unset:]:
+            each.set()
 
 
 class Pool:
