@@ -2,6 +2,7 @@
 
 For each input line "WORKLOAD CALLERS SECONDS", it prints its rate and its CPU time for each call, in microseconds.
 One caller uses the synchronous client. More are tasks on kvraft, and threads on etcd, whose client has no asyncio.
+Scans and watches use each key and value, because a client may decode them only then.
 """
 
 import asyncio
@@ -13,7 +14,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 kind, settings = sys.argv[1], json.loads(sys.argv[2])
-SMALL, LARGE = os.urandom(128).hex().encode(), os.urandom(500_000).hex().encode()
+SMALL = os.urandom(int(os.environ.get("BYTES", 256)) // 2).hex().encode()
+LARGE = os.urandom(500_000).hex().encode()
 SCANNED, BATCH = 10_000, 100
 
 if kind == "etcd":
@@ -25,12 +27,13 @@ if kind == "etcd":
         db.transaction([], [db.transactions.put(*item) for item in items.items()], [])
 
     def scan():
-        return db.get_prefix("scan/")
+        return {metadata.key: value for value, metadata in db.get_prefix("scan/")}
 
     def replay():
         events, cancel = db.watch_prefix("scan/", start_revision=first_revision + 1)
-        assert len(list(itertools.islice(events, SCANNED))) == SCANNED
+        values = {event.key: event.value for event in itertools.islice(events, SCANNED)}
         cancel()
+        return values
 
     first_revision = db.put("large", LARGE).header.revision
 else:
@@ -41,17 +44,17 @@ else:
     put_many = db.put_many
 
     def scan():
-        return db.scan(prefix="scan/")
+        return {record.key: record.value for record in db.scan(prefix="scan/")}
 
     def replay():
         with db.watch(prefix="scan/", after=first_revision) as events:
-            assert len(list(itertools.islice(events, SCANNED))) == SCANNED
+            return {event.key: event.record.value for event in itertools.islice(events, SCANNED)}
 
     first_revision = db.put("large", LARGE)
 
 
-def scan_all(_db, _number):
-    assert sum(1 for _ in scan()) == SCANNED
+def check(values):
+    assert len(values) == SCANNED
 
 
 CALLS = {
@@ -59,8 +62,8 @@ CALLS = {
     "put": lambda db, number: db.put(f"k{number % BATCH}", SMALL),
     "get-1m": lambda db, _: db.get("large"),
     "put-1m": lambda db, _: db.put("large", LARGE),
-    "scan": scan_all,
-    "watch": lambda *_: replay(),
+    "scan": lambda *_: check(scan()),
+    "watch": lambda *_: check(replay()),
 }
 
 

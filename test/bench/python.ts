@@ -1,8 +1,9 @@
 /**
- * The Python client runs against three secure members of kvraft, and etcd-sdk-python against the leader of a secure etcd.
+ * The Python client runs against three secure members of kvraft, and etcd-sdk-python against three of etcd. Each client is
+ * given the address of its leader. Scans and watches come first, because etcd's replay would also read all later puts.
  *
  * @benchmark the Python client, interleaved with etcd-sdk-python on etcd (needs Go and Python):
- * ONLY=get-1,get-64,put-1,put-64,get-1m-1,put-1m-1,scan-1,watch-1, ROUNDS=3, SECONDS=2
+ * ONLY=scan-1,watch-1,get-1,get-64,put-1,put-64,get-1m-1,put-1m-1, ROUNDS=3, SECONDS=2, BYTES=256 (of a value)
  */
 import { binary } from "../support/processes/binary.ts";
 import { startAnswering } from "./everyday/stores.ts";
@@ -12,7 +13,7 @@ import { printTable, ratioWithSpread } from "./support/markdown.ts";
 import { namesOption, numberOption } from "./support/options.ts";
 import { logInAtGateway, startSecureEtcd, startSecureKvraft } from "./support/secure-stores.ts";
 
-const workloads = ["get-1", "get-64", "put-1", "put-64", "get-1m-1", "put-1m-1", "scan-1", "watch-1"];
+const workloads = ["scan-1", "watch-1", "get-1", "get-64", "put-1", "put-64", "get-1m-1", "put-1m-1"];
 const command = [
   "env",
   "PYTHONPATH=python/src",
@@ -23,9 +24,11 @@ const command = [
 await runBenchmark(async () => {
   const etcd = await startSecureEtcd();
   const { hostname: host, port } = new URL(etcd.urls[(await logInAtGateway(etcd)).leader]);
+  const kvraft = startSecureKvraft(binary);
+  const leader = new URL(kvraft.mainUrls[(await logInAtGateway(kvraft)).leader]).host;
   const settings = {
     etcd: { host, port, ca_cert: etcd.ca, user: etcd.user, password: etcd.password },
-    kvraft: { url: startSecureKvraft(binary).url },
+    kvraft: { url: kvraft.url.replace(/@[^?]+/, `@${leader}`) },
   };
   const clients = Object.entries(settings).map(([kind, each]) =>
     startAnswering(kind, [...command, kind, JSON.stringify(each)]),
