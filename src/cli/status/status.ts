@@ -63,7 +63,7 @@ export const statusCommand = defineCommand({
     "  unlisted     does not answer, and is no member's address, as after a removal",
     "",
     "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
-    "A line tells how far back undo reaches, and which limit of the setting history is nearest to ending that.",
+    "At a terminal, a line tells how far back undo reaches, and which limit of the setting history is nearest.",
     "With the setting backup, a line tells the age of the last good backup.",
     "On a standby and on its source, a line tells the role and the lag.",
     "If the command has a login although authentication is disabled, a warning on stderr says so.",
@@ -196,7 +196,7 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
         ({ address, role, nodeId }) =>
           `${address}: is reserved for a ${role} (${nodeId}), and has not started`,
       ),
-      ...historyLines(leaderOf(nodes)),
+      ...(hasLegend ? historyLines(leaderOf(nodes)) : []),
       ...backupLines(nodes),
       ...standbyLines(clusterRoleOf(nodes)),
       ...shared.map(({ message }) => message),

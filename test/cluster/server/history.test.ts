@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { leaderOf } from "../../../src/api/cluster-health.ts";
 import { historyLines } from "../../../src/cli/status/history-lines.ts";
+import { statusTable } from "../../../src/cli/status/status.ts";
 import { defaultHistory } from "../../../src/config/defaults.ts";
 import { World } from "../../support/simulated/world.ts";
 
@@ -36,7 +37,13 @@ test.each([
   const client = world.client();
   for (let count = 0; count < 50; count++) await world.wait(client.put("a", "v".repeat(100)));
   await world.run(2000);
-  expect(historyLines(leaderOf(await world.wait(client.status()))).join()).toMatch(line);
+  const nodes = await world.wait(client.status());
+  expect(historyLines(leaderOf(nodes)).join()).toMatch(line);
+  // Scripts count the lines of a healthy cluster.
+  expect([true, false].map((isTerminal) => statusTable(nodes, isTerminal).includes("history:"))).toEqual([
+    true,
+    false,
+  ]);
   await world.wait(client.close());
   await world.stop();
 });
