@@ -57,7 +57,11 @@ test("the package holds no tests and no binary, its pages have no dead links, an
   const dead = files
     .filter((file) => /^(README|docs\/).*\.md$/.test(file))
     .flatMap((page) =>
-      [...readFileSync(join(directory, page), "utf8").matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
+      [
+        ...readFileSync(join(directory, page), "utf8")
+          .replaceAll(/```(go|python)\n.*?```/gs, "")
+          .matchAll(/\]\(([^)#\s]+)[^)]*\)/g),
+      ]
         .filter(([, target]) => !target.includes(":") && !existsSync(join(directory, page, "..", target)))
         .map(([, target]) => `${page}: ${target}`),
     );
