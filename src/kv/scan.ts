@@ -11,6 +11,8 @@ export interface SliceLimits {
   readonly bytesMax: number;
   /** Polled every few keys. Return false to end the slice. */
   readonly hasTime: () => boolean;
+  /** The most keys and tombstones to visit, if that differs from the usual number. */
+  readonly visitsMax?: number;
 }
 
 /** `full` means that a further row waits for room, and `paused` that the slice has reached its limits. */
@@ -176,7 +178,7 @@ export function openIterator(store: ScannedStore, at: AtSequence, needsValues: b
 /** Whether a slice may visit another key, after `visits` keys and `bytes`. */
 export function mayVisit(visits: number, bytes: number, limits: SliceLimits): boolean {
   if (visits === 0) return true;
-  if (visits >= visitsMax || bytes >= limits.bytesMax) return false;
+  if (visits >= (limits.visitsMax ?? visitsMax) || bytes >= limits.bytesMax) return false;
   return visits % visitsPerCheck !== 0 || limits.hasTime();
 }
 

@@ -281,6 +281,7 @@ export class ReadProcessor {
 
   /** Forwards to the leader each read that has waited more than `behindMsMax` for this node to catch up. */
   tick(nowMs: number): void {
+    this.ready.tick();
     for (const behind of this.#behind) if (nowMs - behind.sinceMs > behindMsMax) this.#passOn(behind, nowMs);
     if (this.#behind.length > 0) this.#behind = this.#behind.filter(({ reads }) => reads.length > 0);
     if (!this.ready.hasOverdue) return;

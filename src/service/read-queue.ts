@@ -32,6 +32,9 @@ export class ReadQueue implements ReadOwner {
   /** The tasks that hold a pin, oldest first, each with its `pinnedBytes` after its last slice. */
   readonly #pinned = new Map<ReadTask, number>();
   #pinnedBytes = 0;
+  #smallCount = 0;
+  /** The value of `#otherWork` at the last tick, and at the one before it. */
+  #tickedWork = { last: 0, before: 0 };
 
   constructor(replica: Sources, requests: RequestContext) {
     const { clock } = replica;
@@ -54,6 +57,15 @@ export class ReadQueue implements ReadOwner {
 
   get hasOverdue(): boolean {
     return this.#overdue.size > 0;
+  }
+
+  /** Whether no other read is in line, and neither a small read nor a write has come since the tick before the last one. */
+  get isQuiet(): boolean {
+    return this.count === 0 && this.#otherWork === this.#tickedWork.before;
+  }
+
+  tick(): void {
+    this.#tickedWork = { last: this.#otherWork, before: this.#tickedWork.last };
   }
 
   add(reads: readonly Read[]): void {
@@ -128,7 +140,13 @@ export class ReadQueue implements ReadOwner {
 
   #lineUp(task: ReadTask): void {
     const { type } = task.read;
-    if (task.source.isOpen) (type === "key" || type === "index" ? this.#small : this.#long).add(task);
+    const isSmall = type === "key" || type === "index";
+    if (isSmall) this.#smallCount++;
+    if (task.source.isOpen) (isSmall ? this.#small : this.#long).add(task);
+  }
+
+  get #otherWork(): number {
+    return this.#smallCount + this.replica.driver.applier.appliedIndex;
   }
 
   #resume(tasks: Set<ReadTask>): void {

@@ -36,6 +36,9 @@ type Sources = Pick<Replica, "clock" | "driver" | "history" | "machine" | "time"
  */
 export type ReadProgress = "done" | "paused" | "full" | "overdue" | "cold";
 
+/** A slice that delays no other request may visit this many keys, because each slice seeks in every run again. */
+const quietVisitsMax = 16_384;
+
 /** The queue, as its tasks see it. */
 export interface ReadOwner {
   readonly replica: Sources;
@@ -43,6 +46,7 @@ export interface ReadOwner {
   readonly overdueKeys: OverdueKeys;
   readonly sliceTime: TimeShare;
   readonly listTime: TimeShare;
+  readonly isQuiet: boolean;
   hasMemoryFor(task: ReadTask): boolean;
   fetched(task: ReadTask): void;
 }
@@ -201,7 +205,9 @@ export class ReadTask {
   }
 
   #query(read: QueryRead, present: number): ReadProgress {
-    const limits = this.#beginSlice(listBytesMax);
+    const limits = this.#owner.isQuiet
+      ? { ...this.#beginSlice(listBytesMax, this.#owner.listTime), visitsMax: quietVisitsMax }
+      : this.#beginSlice(listBytesMax);
     this.#withoutBlocking(() => read.advance(present, limits));
     return "done";
   }
