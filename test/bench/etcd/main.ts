@@ -4,9 +4,9 @@
  * when the watch has every event and the servers rest.
  *
  * @benchmark Typical workloads by both clients, interleaved with etcd (needs Go):
- * ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get, THROUGH=port,library, OTHERS=binary, ROUNDS=5, SECONDS=3,
- * WARM_UP=3, CLIENTS=64. ONLY=shapes runs the hardest workloads, which test/bench/shapes/shapes.ts names: AGED=1 (with
- * history between their keys), SIZE=10 (ten times as large), BUSY=1 (with busy cores and a busy disk)
+ * ONLY=page,queue,lock,compare,paced,overwrite,keep-alive,renew,mixed,put,get, THROUGH=port,library, OTHERS=binary,
+ * ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64. ONLY=shapes runs the hardest workloads of test/bench/shapes/shapes.ts:
+ * AGED=1 (with history between their keys), SIZE=10 (ten times as large), BUSY=1 (with busy cores and a busy disk)
  */
 
 import { goProgram, outputOf } from "../../e2e/outside/programs.ts";
@@ -46,10 +46,18 @@ async function leaderOf(urls) {
 
 async function measureGo(
   { urls, pids },
-  { name, callers, seconds, rate = Infinity, count = 0, isAtLeader, quietMs },
+  { name, callers, seconds, rate = Infinity, count = 0, connections = 1, isAtLeader, quietMs },
 ) {
   const endpoints = isAtLeader ? await leaderOf(urls) : urls;
-  const flags = Object.entries({ endpoints, workload: name, callers, duration: `${seconds}s`, rate, count });
+  const flags = Object.entries({
+    endpoints,
+    workload: name,
+    callers,
+    duration: `${seconds}s`,
+    rate,
+    count,
+    connections,
+  });
   const command = [load, ...flags.map(([flag, value]) => `-${flag}=${value}`)];
   const child = track(Bun.spawn(command, { stdout: "pipe", stderr: "inherit" }));
   let [output, endCounting] = ["", undefined];
@@ -97,15 +105,15 @@ const measures = { port: measureGo, library: measureNative };
 
 async function compare(name) {
   const workload = {
+    seconds,
     ...workloads[name],
     name,
-    seconds,
     callers: numberOption("CLIENTS", workloads[name].callers),
   };
   const sides = [{ title: "etcd", store: await startEtcdCluster(), measure: measureGo }];
   // Each side has its own servers, so that none pays for the merges of another.
   for (const binary of [undefined, ...(process.env.OTHERS?.split(",") ?? [])])
-    for (const way of namesOption("THROUGH", Object.keys(measures)))
+    for (const way of workload.begin ? namesOption("THROUGH", Object.keys(measures)) : ["port"])
       sides.push({
         title: `${binary ?? "kvraft"}, ${way}`,
         store: await startKvraft(binary),

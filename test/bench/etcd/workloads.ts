@@ -67,6 +67,9 @@ export const workloads = {
   // Five rounds write 120,000 times. After each, the history before it is compacted, as Kubernetes does it.
   // kvraft removes the last garbage after up to 4 s without writes, which must be counted.
   overwrite: { callers: 64, count: 24_000, isAtLeader: true, quietMs: 4500, begin: compareAndPut },
+  // These two run only through etcd's client. A round must be longer than the 3.5 s after which a lease is renewed.
+  "keep-alive": { callers: 1000, connections: 1000, seconds: 7 },
+  renew: { callers: 1 },
   mixed: {
     callers: 64,
     begin: each((client) => {

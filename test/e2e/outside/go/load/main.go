@@ -118,6 +118,11 @@ var workloads = map[string]workload{
 		mutex := concurrency.NewMutex(must(concurrency.NewSession(client)), fmt.Sprint("mutex/", caller))
 		return func() { expect(mutex.Lock(ctx) == nil && mutex.Unlock(ctx) == nil) }
 	}},
+	"keep-alive": {func() {}, keepLeases},
+	"renew": {func() {}, func(int) func() {
+		lease := must(client.Grant(ctx, 60)).ID
+		return func() { must(client.KeepAliveOnce(ctx, lease)) }
+	}},
 	"login": {func() {}, each(func() {
 		own := must(clientv3.New(config))
 		defer own.Close()
@@ -138,7 +143,8 @@ var workloads = map[string]workload{
 var (
 	revisions []int64
 	// The writes whose event the watch has not got yet.
-	unseen sync.WaitGroup
+	unseen      sync.WaitGroup
+	isMeasuring atomic.Bool
 )
 
 // Each caller has keys of its own, and knows their revisions.
@@ -169,6 +175,23 @@ func compareAndPut(caller int) func() {
 	}
 }
 
+// Each caller has a client of its own, which keeps five leases alive. A request only waits for the next renewal.
+func keepLeases(caller int) func() {
+	own, renewals := clients[caller%len(clients)], make(chan bool, 100)
+	for range 5 {
+		answers := must(own.KeepAlive(ctx, must(own.Grant(ctx, 10)).ID))
+		go func() {
+			for range answers {
+				if isMeasuring.Load() {
+					renewals <- true
+				}
+			}
+			log.Fatal("a lease is lost")
+		}()
+	}
+	return func() { <-renewals }
+}
+
 func main() {
 	endpoints := flag.String("endpoints", "", "URLs, with commas")
 	name := flag.String("workload", "put", "")
@@ -176,7 +199,7 @@ func main() {
 	duration := flag.Duration("duration", 3*time.Second, "")
 	total := flag.Int64("count", 0, "ends after so many requests instead, and compacts the history before them")
 	rate := flag.Float64("rate", math.Inf(1), "requests per second")
-	connections := flag.Int("connections", 1, "clients that the callers of the workload puts share")
+	connections := flag.Int("connections", 1, "clients that the callers of the workloads puts and keep-alive share")
 	ca := flag.String("cacert", "", "")
 	flag.StringVar(&config.Username, "user", "", "")
 	flag.StringVar(&config.Password, "password", "", "")
@@ -201,6 +224,7 @@ func main() {
 	first := must(client.Get(ctx, "none")).Header.Revision
 	// The caller begins to measure here.
 	fmt.Println("ready")
+	isMeasuring.Store(true)
 	var count, tickets atomic.Int64
 	var group sync.WaitGroup
 	began := time.Now()
