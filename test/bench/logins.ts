@@ -2,7 +2,7 @@
  * Clients of etcd's API, each with a lease of 15 s, log in again after all three members of a secure cluster were killed
  * and started. Each round has a new cluster.
  *
- * @benchmark Many users log in after a restart, compared with a secure etcd (needs Go): USERS=200, CLIENTS=1000, ROUNDS=1
+ * @benchmark Many users log in after a restart, compared with a secure etcd (needs Go): USERS=100, CLIENTS=1000, ROUNDS=1
  */
 import { goProgram } from "../e2e/outside/programs.ts";
 import { binary } from "../support/processes/binary.ts";
@@ -18,7 +18,7 @@ const systems = { etcd: startSecureEtcd, kvraft: () => startSecureKvraft(binary)
 
 async function measure(start): Promise<number[]> {
   const { urls, ca, user, password, restart } = await start();
-  const sizes = { users: numberOption("USERS", 200), clients: numberOption("CLIENTS", 1000) };
+  const sizes = { users: numberOption("USERS", 100), clients: numberOption("CLIENTS", 1000) };
   const flags = Object.entries({ endpoints: urls, cacert: ca, user, password, ...sizes });
   const child = track(
     Bun.spawn([crowd, ...flags.map(([name, value]) => `-${name}=${value}`)], { stdin: "pipe" }),
@@ -38,10 +38,10 @@ await runBenchmark(async () => {
   for (let round = 0; round < numberOption("ROUNDS", 1); round++)
     for (const [name, start] of Object.entries(systems)) rounds[name].push(await measure(start));
   printTable(
-    ["", "until all clients watch, ms", "lost leases"],
+    ["", "until the first write, ms", "until all clients watch, ms", "lost leases"],
     Object.entries(rounds).map(([name, all]) => [
       name,
-      ...[0, 1].map((at) => median(all.map((each) => each[at]))),
+      ...[0, 1, 2].map((at) => median(all.map((each) => each[at]))),
     ]),
   );
 });

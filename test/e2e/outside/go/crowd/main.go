@@ -1,5 +1,6 @@
 // Crowd keeps one lease for each of many clients, which log in as many users. After a line on stdin, each client opens a
-// watch, for which it logs in again. Crowd prints the milliseconds until all have one, and the number of lost leases.
+// watch, for which it logs in again. Crowd prints the milliseconds until one more client has written a key and until all have
+// a watch, and the number of lost leases.
 package main
 
 import (
@@ -57,6 +58,16 @@ func main() {
 	must(bufio.NewReader(os.Stdin).ReadString('\n'))
 	start := time.Now()
 	var watching sync.WaitGroup
+	var written time.Duration
+	watching.Go(func() {
+		for ctx.Err() == nil {
+			if _, err := admin.Put(ctx, "first", ""); err == nil {
+				written = time.Since(start)
+				return
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
 	for _, client := range all {
 		watching.Go(func() {
 			for ctx.Err() == nil {
@@ -70,7 +81,7 @@ func main() {
 	watching.Wait()
 	elapsed := time.Since(start)
 	time.Sleep(leaseSeconds * time.Second)
-	fmt.Println(elapsed.Milliseconds(), lost.Load())
+	fmt.Println(written.Milliseconds(), elapsed.Milliseconds(), lost.Load())
 }
 
 func nameOf(at int) string {
