@@ -2,7 +2,7 @@ import { CommitTimer } from "./commit-timer.ts";
 import { Progress } from "./progress.ts";
 import { isQuorum, isVoter, members, quorumIndex } from "./quorum.ts";
 import type { RaftLog } from "./raft-log.ts";
-import { ReadRounds } from "./read-rounds.ts";
+import { noRound, ReadRounds } from "./read-rounds.ts";
 import { type Candidate, chooseSuccessor, type Fitness } from "./successor.ts";
 import type {
   AppendEntriesReply,
@@ -164,6 +164,14 @@ export class Leader {
     this.#continueTransfer();
   }
 
+  /** Whether all entries are sent, and neither a read nor a transfer waits. */
+  get isSilent(): boolean {
+    const { lastIndex } = this.#options.log;
+    for (const { state, next } of this.#progress.values())
+      if (state !== "replicate" || next <= lastIndex) return false;
+    return this.#transfer === undefined && this.#reads.isEmpty;
+  }
+
   broadcastHeartbeat(): void {
     for (const [to, progress] of this.#progress) {
       progress.isAskedForReads = true;
@@ -280,7 +288,7 @@ export class Leader {
 
   announceCommit(): void {
     for (const [to, progress] of this.#progress)
-      if (this.#owesCommitTo(progress)) this.#sendHeartbeat(to, progress);
+      if (this.#owesCommitTo(progress)) this.#sendHeartbeat(to, progress, noRound);
   }
 
   #owesCommitTo({ match, sentCommit }: Progress): boolean {
@@ -288,16 +296,15 @@ export class Leader {
     return commit === lastIndex && match === commit && sentCommit < commit;
   }
 
-  #sendHeartbeat(to: NodeId, progress: Progress): void {
+  #sendHeartbeat(to: NodeId, progress: Progress, context = this.#reads.context): void {
     const { id: from, term, log } = this.#options;
     const { match } = progress;
-    const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
     // If `commit` is beyond the end of the follower's log, the follower concludes that its disk has lost entries. Two rules
     // prevent a false alarm. First, never send more than `match`. Second, send 0 until an entry of this term is committed,
     // because only then is it certain that a quorum shares this leader's log.
     const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
-    progress.sentContext = context;
+    progress.sentContext = Math.max(progress.sentContext, context);
     progress.sentCommit = commit;
     this.#options.send({ kind: "heartbeat", from, to, term, commit, context, held });
   }

@@ -24,6 +24,10 @@ export class Outbox {
     this.#held = this.#held.filter(({ message }) => message.kind !== kind);
   }
 
+  get hasReady(): boolean {
+    return this.#ready.length > 0;
+  }
+
   takeReady(): readonly RaftMessage[] {
     const taken = this.#ready;
     if (taken.length > 0) this.#ready = [];

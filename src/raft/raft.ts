@@ -40,6 +40,7 @@ import type { Progress } from "./progress.ts";
 import { isVoter, voters } from "./quorum.ts";
 import { RaftLog } from "./raft-log.ts";
 import type { ChangeResult, RaftOptions, RaftState, StartResult } from "./raft-options.ts";
+import { noRound } from "./read-rounds.ts";
 import { Stalls } from "./stalls.ts";
 import {
   type AppendEntries,
@@ -314,6 +315,12 @@ export class Raft {
 
   // ---- Output: messages to send, writes to store, entries to apply, and status ----
 
+  /** False only on a leader for which none of the following methods would return anything. */
+  get hasOutput(): boolean {
+    if (this.#leadership?.isSilent !== true || this.#outbox.hasReady) return true;
+    return this.#hardStateChanged || this.#log.hasUnwritten || this.#log.applied < this.#log.commit;
+  }
+
   /** Returns the messages to send now. Call it even while a log write runs, so that a slow disk cannot stop heartbeats. */
   takeMessages(): readonly RaftMessage[] {
     this.#leadership?.flush(this.#write.current !== undefined);
@@ -350,6 +357,11 @@ export class Raft {
     this.#noticeCommit();
   }
 
+  /** Whether `takeCommitted` would return an entry. */
+  get hasCommitted(): boolean {
+    return this.#log.applied < Math.min(this.#log.commit, this.#log.durable);
+  }
+
   /** Returns the next entries to apply: at most `bytesMax` bytes of data, but at least one entry if there is one. */
   takeCommitted(bytesMax: number): readonly Entry[] {
     const entries = this.#log.takeCommitted(bytesMax);
@@ -383,6 +395,14 @@ export class Raft {
       firstIndex: this.#log.firstIndex,
       last: this.#log.last,
     };
+  }
+
+  get commitIndex(): Index {
+    return this.#log.commit;
+  }
+
+  get lastIndex(): Index {
+    return this.#log.lastIndex;
   }
 
   get term(): Term {
@@ -723,7 +743,9 @@ export class Raft {
 
   #handleHeartbeat(message: Heartbeat): void {
     this.#follower.heartbeat(message);
-    const { from, to, term, context } = message;
+    const { from, to, term, context, commit } = message;
+    // The leader has announced a commit of entries that this node has just acknowledged, and waits for no reply.
+    if (context === noRound && commit > 0) return;
     this.#outbox.send({ kind: "heartbeat-reply", from: to, to: from, term, context });
   }
 

@@ -1,6 +1,9 @@
 import { assert } from "../lib/assert.ts";
 import type { Index, ReadIndexState } from "./types.ts";
 
+/** The number in a heartbeat that belongs to no round: the first ones of a term, and those that announce a commit. */
+export const noRound = 0;
+
 /**
  * Confirms linearizable reads with the ReadIndex method (thesis 6.4).
  *
@@ -11,7 +14,7 @@ import type { Index, ReadIndexState } from "./types.ts";
 export class ReadRounds {
   #waiting: number[] = [];
   #round: { readonly contexts: readonly number[]; readonly index: Index } | undefined;
-  #counter = 0;
+  #counter = noRound;
   #confirmed: ReadIndexState[] = [];
 
   /** The number of the latest heartbeat round. Heartbeats carry this number, and followers echo it to confirm reads. */
@@ -25,6 +28,10 @@ export class ReadRounds {
 
   get hasWaiting(): boolean {
     return this.#waiting.length > 0;
+  }
+
+  get isEmpty(): boolean {
+    return !this.isUnderWay && !this.hasWaiting && this.#confirmed.length === 0;
   }
 
   add(context: number): void {

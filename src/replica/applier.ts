@@ -277,6 +277,7 @@ export class Applier {
         isSaving = !isSealed;
       }
       this.#spillIfDue();
+      if (!this.#hasEntries) return !isSaving;
       // Keep this line after the call of `#sealStore`, which replaces a full memtable with an empty one. While the memtable
       // is still full, `#applyBytesMax` may return 0.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
@@ -285,6 +286,10 @@ export class Applier {
       if (appliedCount === 0 && (bytesMax === 0 || !this.#isUnfinished)) return !isSaving;
       if (!this.#applyTime.hasTime()) return false;
     }
+  }
+
+  get #hasEntries(): boolean {
+    return this.#taken.length > 0 || this.#options.raft.hasCommitted;
   }
 
   /**

@@ -57,7 +57,7 @@ export class DriverMeter {
    */
   readonly loopDelayByTime = { count: 0, sumMs: 0 };
   readonly #clock: Clock;
-  readonly #raft: Pick<Raft, "isLeader" | "getState">;
+  readonly #raft: Pick<Raft, "isLeader" | "commitIndex">;
   /** A ring buffer with the timestamps of recent log writes. The n-th write is at index n % `timedWritesMax`. */
   readonly #writes: TimedWrite[] = Array.from({ length: timedWritesMax }, () => ({
     lastIndex: 0,
@@ -72,7 +72,7 @@ export class DriverMeter {
   #applyBeganMs = 0;
   #wokeMs: number;
 
-  constructor(clock: Clock, raft: Pick<Raft, "isLeader" | "getState">) {
+  constructor(clock: Clock, raft: Pick<Raft, "isLeader" | "commitIndex">) {
     this.#clock = clock;
     this.#raft = raft;
     this.#wokeMs = clock.monotonicMs();
@@ -123,7 +123,7 @@ export class DriverMeter {
     this.#applyBeganMs = nowMs;
     if (!this.#raft.isLeader) this.#firstUncommitted = this.#nextWrite;
     if (this.#firstUncommitted === this.#nextWrite) return;
-    const { commit } = this.#raft.getState();
+    const commit = this.#raft.commitIndex;
     for (; this.#firstUncommitted < this.#nextWrite; this.#firstUncommitted++) {
       const write = this.#writes[this.#firstUncommitted % timedWritesMax]!;
       if (write.lastIndex > commit) return;

@@ -102,10 +102,12 @@ export interface DriverOptions extends ApplierOptions {
  */
 const announceMs = 2;
 /**
- * When `announceMs` passes with no new entry, writes seem to be rare, so the leader announces the commits of the next this
- * many entries at once. Always doing so would cost a tenth more CPU time under back-to-back writes.
+ * When `announceMs` passes with no new entry, writes seem to be rare, so the leader announces the commits of the next
+ * entries at once. Always doing so would cost a tenth more CPU time under back-to-back writes. The number of those entries
+ * doubles with each wait that was in vain, up to this limit, and is halved with each other wait.
  */
-const loneEntries = 32;
+const loneEntriesMax = 32;
+
 export class Driver {
   readonly meter: DriverMeter;
   readonly applier: Applier;
@@ -118,8 +120,9 @@ export class Driver {
   #announcement: Timer | undefined;
   /** Runs while a resting leader has unconfirmed reads. */
   #lateReads: Timer | undefined;
-  /** Up to this log index, the leader announces each commit to the followers at once; see `loneEntries`. */
+  /** Up to this log index, the leader announces each commit to the followers at once; see `loneEntriesMax`. */
   #loneUpTo: Index = 0;
+  #loneEntries = loneEntriesMax;
   #isScheduled = false;
   #isStopped = false;
   #mustEndSegment = false;
@@ -185,7 +188,7 @@ export class Driver {
   }
 
   get commitIndex(): Index {
-    return this.#raft.getState().commit;
+    return this.#raft.commitIndex;
   }
 
   /** Whether this node leads and has applied every entry that earlier leaders may have committed. */
@@ -209,7 +212,7 @@ export class Driver {
     this.#guard(() => {
       problem = this.#raft.step(message);
     });
-    this.schedule();
+    if (message.kind !== "append-entries-reply" || this.#hasWork) this.schedule();
     return problem;
   }
 
@@ -389,9 +392,10 @@ export class Driver {
         this.#raft.reportUnreachable(message.to);
     this.#owner.messagesSent();
     if (this.#raft.owesCommit) this.#announcement ??= this.#options.clock.after(announceMs, this.#announce);
-    else {
-      this.#announcement?.cancel();
+    else if (this.#announcement !== undefined) {
+      this.#announcement.cancel();
       this.#announcement = undefined;
+      this.#loneEntries = Math.ceil(this.#loneEntries / 2);
     }
     const offeredBy = this.#raft.takeSnapshotOffer();
     if (offeredBy !== undefined) this.#owner.snapshotOffered(offeredBy);
@@ -400,7 +404,8 @@ export class Driver {
   readonly #announce = (): void => {
     this.#announcement = undefined;
     if (!this.#raft.owesCommit) return;
-    this.#loneUpTo = this.commitIndex + loneEntries;
+    this.#loneUpTo = this.commitIndex + this.#loneEntries;
+    this.#loneEntries = Math.min(2 * this.#loneEntries, loneEntriesMax);
     this.schedule();
   };
 
@@ -433,7 +438,12 @@ export class Driver {
     if (error !== undefined) return this.#fail(error);
     this.meter.writeEnded();
     if (write !== undefined) this.#guard(() => this.#raft.wrote(write.id));
-    this.schedule();
+    if (this.#mustEndSegment || this.#hasWork) this.schedule();
+  }
+
+  /** A leader hears of each copy of an entry, but only one of the copies commits it. The others need no `#drain`. */
+  get #hasWork(): boolean {
+    return this.#raft.hasOutput || (this.#announcement === undefined && this.#raft.owesCommit);
   }
 
   #applied(entry: Entry, result: Result | undefined): void {

@@ -309,7 +309,7 @@ export class Replica extends MemberContext {
 
   #partThatFits(message: AppendEntries): AppendEntries | undefined {
     // Raft refuses entries after a gap. They take no space, and must not pass for the entry that this member waits for.
-    if (message.prev.index > this.raft.getState().last.index) return message;
+    if (message.prev.index > this.raft.lastIndex) return message;
     const count = this.space.countAcceptable(message.entries);
     if (count === message.entries.length) return message;
     return count === 0 ? undefined : { ...message, entries: message.entries.slice(0, count) };

@@ -24,7 +24,7 @@ export class ClosedAttempts {
     this.#term = term;
     if (attempt > (this.#origins.get(bootId)?.attempt ?? 0))
       this.#origins.set(bootId, { origin: originOfBoot(bootId), attempt });
-    return this.#raft.getState().last.index;
+    return this.#raft.lastIndex;
   }
 
   /** Returns why this leader must not append a tagged command: its origin may have sent the write again. */

@@ -62,7 +62,7 @@ export class ReplicaStatus {
 
   get indexes(): { readonly commit: number; readonly applied: number } {
     const { raft, driver } = this.#replica;
-    return { commit: raft.getState().commit, applied: driver.applied.index };
+    return { commit: raft.commitIndex, applied: driver.applied.index };
   }
 
   get revision(): number {

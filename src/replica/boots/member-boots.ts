@@ -273,10 +273,8 @@ export class MemberBoots {
    */
   turn(): void {
     const { raft, machine } = this.#options;
-    if (raft.isLeader) {
-      const { commit } = raft.getState();
-      for (const nodeId of raft.progress.keys()) this.#noteProgress(nodeId, commit);
-    }
+    if (raft.isLeader)
+      for (const nodeId of raft.progress.keys()) this.#noteProgress(nodeId, raft.commitIndex);
     if (this.#seenChanges !== machine.bootsChanges) {
       this.#seenChanges = machine.bootsChanges;
       for (const nodeId of machine.boots.keys()) this.#admission.replicatedChanged(nodeId as NodeId);
@@ -356,7 +354,7 @@ export class MemberBoots {
 
   #ended(nodeId: NodeId): void {
     const { raft } = this.#options;
-    this.#noteProgress(nodeId, raft.getState().commit);
+    this.#noteProgress(nodeId, raft.commitIndex);
     raft.forget(nodeId);
   }
 

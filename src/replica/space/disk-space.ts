@@ -285,7 +285,7 @@ export class DiskSpace {
     // A command counts until this member and all full voters have applied it.
     const pendingBytes = this.#pending.settle(
       Math.min(driver.applied.index, applied),
-      raft.getState().last.index,
+      raft.lastIndex,
       this.#deletionCostMax,
     );
     // An entry that could be applied only after a flush would hold up all reads.
@@ -300,7 +300,7 @@ export class DiskSpace {
       appendableBytes: persister.waitsForSpace || needsFlush ? 0 : appendableBytes,
       isWaiting: this.isWaiting,
       isStoreBusy,
-      mayReclaim: canMerge && (hasGarbage || driver.applied.index < raft.getState().commit),
+      mayReclaim: canMerge && (hasGarbage || driver.applied.index < raft.commitIndex),
       pendingBytes,
       othersDeletableBytes: raft.isLeader ? deletableBytes : Infinity,
     };

@@ -72,7 +72,7 @@ export class SmallerVoters {
     if (this.#term !== raft.term) this.#totals = [{ bytes: this.#admittedBytes, index: 0 }];
     this.#term = raft.term;
     if (this.#admittedBytes > this.#totals.at(-1)!.bytes)
-      this.#totals.push({ bytes: this.#admittedBytes, index: raft.getState().last.index });
+      this.#totals.push({ bytes: this.#admittedBytes, index: raft.lastIndex });
     if (this.#totals.length > totalsMax) this.#totals.shift();
     const met = voters(raft.configuration).filter((id) => id === identity.nodeId || peers.isMet(id));
     const windows = new Map(met.map((id) => [id, this.#windowOf(id, nowMs)]));

@@ -73,12 +73,10 @@ export class UsageGauge {
   #edgeBytes(): number {
     const { raft, store } = this.#replica;
     if (this.newEdgeBytes >= edgeBytesMin) {
-      this.#edges.push({ bytes: this.newEdgeBytes, index: raft.getState().last.index });
+      this.#edges.push({ bytes: this.newEdgeBytes, index: raft.lastIndex });
       this.newEdgeBytes = 0;
     }
-    this.#edges = this.#edges.filter(
-      ({ index }) => index > store.applied.index && index <= raft.getState().last.index,
-    );
+    this.#edges = this.#edges.filter(({ index }) => index > store.applied.index && index <= raft.lastIndex);
     return this.#edges.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 }

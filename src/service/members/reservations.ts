@@ -42,7 +42,7 @@ export class Reservations {
     if (!this.#configurations.propose(caller, withPeerUrls(members.inForce, change))) return;
     const { index } = raft.getState().last;
     const settle = (): boolean => {
-      if (raft.getState().commit < index) return false;
+      if (raft.commitIndex < index) return false;
       caller.answered();
       return true;
     };

@@ -134,7 +134,7 @@ export class Successions {
     const { nodeId } = learner;
     const silence = this.#silences.get(nodeId) ?? {
       sinceMs: clock.monotonicMs(),
-      index: raft.getState().last.index,
+      index: raft.lastIndex,
     };
     this.#silences.set(nodeId, silence);
     if (clock.monotonicMs() - silence.sinceMs < silenceMsOf(this.#context)) return false;

@@ -1,4 +1,5 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { Leader } from "../../../src/raft/leader.ts";
 import { metric } from "../../support/simulated/scrape.ts";
 import { World } from "../../support/simulated/world.ts";
 
@@ -70,14 +71,26 @@ test("a paused follower holds a read of a resting leader for only one tick", asy
     }
     return slowestMs;
   };
-  const delays = [];
+  // The network's delays are random, so the leader's own wait is measured: until it asks both followers.
+  const waits = [];
+  let beganMs;
+  const { readIndex, askAllForReads } = Leader.prototype;
+  using _reads = spyOn(Leader.prototype, "readIndex").mockImplementation(function (context) {
+    beganMs = clock.monotonicMs();
+    readIndex.call(this, context);
+  });
+  using _repeats = spyOn(Leader.prototype, "askAllForReads").mockImplementation(function () {
+    if (this.hasReads && beganMs !== undefined) waits.push(clock.monotonicMs() - beganMs);
+    beganMs = undefined;
+    askAllForReads.call(this);
+  });
   for (let round = 0; round < 10; round++) {
     await world.run(1000);
     await slowestOf(5 + round);
     const release = followers[round % 2].holdTo(leader);
-    delays.push(await slowestOf(3));
+    expect(await slowestOf(3)).toBeLessThan(timings.heartbeatMs / 2);
     release();
   }
-  expect(Math.max(...delays)).toBeWithin(timings.tickMs, 2 * timings.tickMs);
+  expect(Math.max(...waits)).toBe(timings.tickMs);
   await stop();
 });

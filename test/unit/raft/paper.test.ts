@@ -42,6 +42,14 @@ describe("terms", () => {
     expect(node.state).toMatchObject({ term: 3, leader: undefined });
   });
 
+  test("5.1: an old leader that only announces a commit learns of the later term, too", () => {
+    const node = new ManualNode([1], { term: 3 });
+    const announcement = (term) => ({ ...heartbeat(term), commit: 1, context: 0 });
+    expect(node.step(announcement(2))).toEqual(["n1→n2 heartbeat-reply term 3 context 0"]);
+    expect(node.step(announcement(3))).toEqual([]);
+    expect(node.state).toMatchObject({ commit: 1, leader: n2 });
+  });
+
   test("5.1: an old leader steps down when it learns of a later term", () => {
     const node = new ManualNode().lead();
     node.step(heartbeatReply(9));

@@ -288,3 +288,49 @@ test("a leader that paused for an election timeout reads the waiting messages be
   expect(bench.raft.isLeader).toBe(false);
   expect(bench.take()).toEqual(["lost"]);
 });
+
+/** Returns a leader with two followers that have all entries. `copy` reports that a follower has stored the last entry. */
+function withTwoFollowers() {
+  const bench = new Bench(3);
+  const copy = (from) => {
+    const { term, lastIndex: index } = bench.raft;
+    const hint = { index, term };
+    bench.driver.step({ kind: "append-entries-reply", from, to: own, term, accepted: true, index, hint });
+    bench.clock.run(0);
+  };
+  /** Commits a put, and returns whether the leader has announced that at once. */
+  const commit = () => {
+    bench.driver.propose(put("a"));
+    bench.clock.run(0);
+    bench.disk.run();
+    bench.sent.length = 0;
+    ids.slice(1).forEach(copy);
+    return bench.sent.some(({ kind, context }) => kind === "heartbeat" && context === 0);
+  };
+  bench.lead();
+  bench.run(5);
+  ids.slice(1).forEach(copy);
+  return { bench, copy, commit };
+}
+
+test("of the three copies of an entry, only the one that commits it makes the leader run a turn", () => {
+  const { bench, copy } = withTwoFollowers();
+  bench.driver.propose(put("a"));
+  bench.clock.run(0);
+  bench.events.length = 0;
+  bench.disk.run();
+  bench.clock.run(0);
+  expect(bench.events).toEqual([]);
+  ids.slice(1).forEach(copy);
+  expect(bench.events).toEqual(["applied 2 OK", "turn"]);
+});
+
+test("a pause between back-to-back writes costs one early announcement, and rare writes get them nearly always", () => {
+  const { bench, commit } = withTwoFollowers();
+  const announced = (count, pauseMs) =>
+    Array.from({ length: count }, () => [commit(), bench.run(pauseMs)][0]).filter(Boolean).length;
+  announced(50, 0);
+  bench.run(3);
+  expect(announced(50, 0)).toBe(1);
+  expect(announced(200, 3)).toBeGreaterThanOrEqual(185);
+});

@@ -35,8 +35,8 @@ function newMember() {
     ...{ clock, scope: new Scope(clock), nodeId: n1, dataDir: "data", silenceMs: 1000 },
     directory: { boots: { boot: boot(1, "a"), holds: () => true }, memory, quarantine: () => {} },
     raft: {
-      ...{ configuration, progress: new Map(), isLeader: false, term: 5, forget: () => {} },
-      getState: () => ({ term: 5, last: { index: 50, term: 5 }, commit: 50 }),
+      ...{ configuration, progress: new Map(), isLeader: false, term: 5, commitIndex: 50, forget: () => {} },
+      getState: () => ({ term: 5, last: { index: 50, term: 5 } }),
     },
     machine: { boots: new Map(), bootsChanges: 0 },
     driver: () => ({ isReady: false, schedule: () => {} }),

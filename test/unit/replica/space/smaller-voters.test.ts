@@ -22,7 +22,14 @@ function leading(...offers: number[]) {
   );
   const [last, down] = [{ index: 9 }, new Set()];
   const configuration = { incoming: ["a", "b", "c"], outgoing: [], learners: [] };
-  const raft = { isLeader: true, term: 1, configuration, getState: () => ({ last }) };
+  const raft = {
+    isLeader: true,
+    term: 1,
+    configuration,
+    get lastIndex() {
+      return last.index;
+    },
+  };
   const replica = {
     late: () => replica,
     raft,
