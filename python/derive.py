@@ -14,7 +14,8 @@ sources = sorted(
 )
 
 with tempfile.TemporaryDirectory() as directory:
-    unasync.unasync_files(map(str, sources), [unasync.Rule(str(package / "_async"), directory)])
+    rule = unasync.Rule(str(package / "_async"), directory, {"aclose": "close"})
+    unasync.unasync_files(map(str, sources), [rule])
     for source in sources:
         target = package / "_sync" / source.name
         text = f"# Derived from ../_async/{source.name} by derive.py. Do not edit.\n"

@@ -1,3 +1,4 @@
+import asyncio
 import copy
 import dataclasses
 import pickle
@@ -5,6 +6,7 @@ import shutil
 import statistics
 import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
+from contextlib import aclosing, closing
 from datetime import UTC, datetime, timedelta
 from itertools import islice
 from subprocess import CalledProcessError
@@ -13,6 +15,7 @@ import pytest
 from conftest import Servers, free_port, until
 
 import kvraft
+import kvraft.aio
 
 
 def test_values_come_back_as_they_were_put(db):
@@ -93,6 +96,20 @@ def test_a_scan_shows_one_revision_and_a_large_prefix_is_deleted(db):
     assert db.delete_prefix("shop/") == 12_000
     assert [record.key for record in scan] == keys[1:]
     assert scanned() == []
+
+
+def test_a_scan_can_be_closed_like_a_generator(db, server):
+    db.put_many({"shop/a": "1", "shop/b": "2"})
+    with closing(kvraft.connect(server.url)) as other, closing(other.scan(prefix="shop/")) as scan:
+        assert next(scan).key == b"shop/a"
+    assert list(scan) == []
+
+    async def leave_early():
+        async with kvraft.aio.connect(server.url) as other, aclosing(other.scan(prefix="shop/")) as scan:
+            assert (await anext(scan)).key == b"shop/a"
+        return [record async for record in scan]
+
+    assert asyncio.run(leave_early()) == []
 
 
 def test_concurrent_modifications_lose_nothing_and_keep_the_lifetime(db):

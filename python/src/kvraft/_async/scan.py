@@ -49,6 +49,11 @@ class Scan[R]:
             await self._fetch(self._query)
         return self._page.popleft()
 
+    async def aclose(self) -> None:
+        """Ends the iteration. A scan holds nothing open, so this is optional."""
+        self._page.clear()
+        self._query = None
+
     async def _fetch(self, query: Query) -> None:
         rows = int(min(self._left, _PAGE_ROWS_MAX))
         request = replace(self._first, query=query | {"limit": max(1, rows)}, headers={"Accept": COLUMNS})
