@@ -33,9 +33,9 @@ jobs:
           # The tests of upgrades build earlier releases from their commits.
           fetch-depth: 0
           persist-credentials: false
-      - name: Probe the container
-        run: .ci/install-tools && .ci/install-tools --check ${{ matrix.part }}
       - uses: ./.github/actions/tools
         with:
           cache: ${{ matrix.part }}
+      - name: Probe the container
+        run: .ci/install-tools --check ${{ matrix.part }}
       - run: make test-release PART=${{ matrix.part }}

@@ -84,18 +84,9 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v7
+      - uses: ./.github/actions/tools
         with:
-          go-version-file: test/e2e/outside/go/go.mod
-          cache: false
-      - uses: actions/setup-python@v6
-        with:
-          python-version-file: python/pyproject.toml
-      - name: Install what starts the binary for arm64
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends qemu-user libc6-arm64-cross
+          flags: --release
       - uses: actions/download-artifact@v8
         with:
           pattern: musl-*

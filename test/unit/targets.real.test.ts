@@ -117,12 +117,23 @@ async function runCi(tools, tests) {
   mkdirSync(PATH);
   for (const name of "bash make dirname mktemp rm tee sed awk grep sort".split(" "))
     symlinkSync(Bun.which(name), join(PATH, name));
-  for (const name of ["git", "go", "apt-get", ...tools]) symlinkSync(Bun.which("bash"), join(PATH, name));
+  for (const name of ["git", "apt-get", ...tools]) symlinkSync(Bun.which("true"), join(PATH, name));
   const { stdout, stderr, status } = await run([`${cwd}/.ci/run`], { env: { ...env, PATH } });
   return { last: stdout.trimEnd().split("\n").at(-1), stdout, stderr, status };
 }
 
-const tools = ["chromium", "systemd-analyze", "zsh", "fish", "groff", "ip", "nft"];
+const tools = [
+  "chromium",
+  "systemd-analyze",
+  "zsh",
+  "fish",
+  "groff",
+  "ip",
+  "nft",
+  "go",
+  "python3",
+  "micromamba",
+];
 const passing = 'test("a", () => {}); test.skip("left out", () => {});';
 
 test(".ci/run names and counts the skipped tests, and goes on after a failure", async () => {
@@ -141,6 +152,14 @@ test(".ci/run fails if it cannot install Chromium", async () => {
   expect(await runCi(tools.slice(1), passing)).toMatchObject({
     last: "0 passed, 1 failed, 0 skipped",
     stderr: expect.stringContaining("these programs are missing: chromium;"),
+    status: 1,
+  });
+});
+
+test(".ci/run fails if micromamba is missing", async () => {
+  expect(await runCi(tools.slice(0, -1), passing)).toMatchObject({
+    last: "0 passed, 1 failed, 0 skipped",
+    stderr: expect.stringContaining("micromamba is missing;"),
     status: 1,
   });
 });

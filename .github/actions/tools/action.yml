@@ -1,35 +1,28 @@
-name: Tools of the tests
-description: Installs what make test-landing and make test-release need, in a container of Debian.
+name: Tools
+description: Runs .ci/install-tools in a container of node:26-bookworm.
 
 inputs:
+  flags:
+    description: The flags of the script.
   cache:
-    description: Jobs that install the same programs give the same name.
-    required: true
+    description: A name for the cache of the tests' programs. Jobs that install the same programs give the same name.
 
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v7
-      with:
-        go-version-file: test/e2e/outside/go/go.mod
-        # The next cache has the built programs.
-        cache: false
-    - uses: actions/setup-python@v6
-      with:
-        python-version-file: python/pyproject.toml
-    # Each program in the cache is named after what it is built from, so an older cache is safe to use.
-    - uses: actions/cache@v5
-      with:
-        path: /var/cache/kvraft-tests
-        key: ${{ inputs.cache }}-${{ hashFiles('package-lock.json', 'test/e2e/outside/**') }}
-        restore-keys: ${{ inputs.cache }}-
+    # Debian 12 has no package of it. actions/setup-python has no build for Debian, so the script installs the rest.
     - uses: mamba-org/setup-micromamba@v3
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
+    # Each program in the cache is named after what it is built from, so an older cache is safe to use.
+    - if: inputs.cache
+      uses: actions/cache@v6
+      with:
+        path: /var/cache/kvraft-tests
+        key: ${{ inputs.cache }}-${{ hashFiles('package-lock.json', 'test/e2e/outside/**') }}
+        restore-keys: ${{ inputs.cache }}-
     - shell: bash
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
-        apt-get update -qq
-        apt-get install -y -qq --no-install-recommends python3-venv
-        .ci/install-tools
+        .ci/install-tools ${{ inputs.flags }}

@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { parse } from "yaml";
 import { version } from "../../../package.json";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { root } from "../page-shell.ts";
@@ -16,12 +17,18 @@ test("actionlint finds no mistake in the workflows, nor shellcheck in their scri
   expect(await run(command, { cwd: root })).toEqual({ status: 0, stdout: "", stderr: "" });
 });
 
-test("shellcheck finds no mistake in the scripts of a release", async () => {
+test("shellcheck finds no mistake in the scripts of a release, nor in the one that installs the tools", async () => {
   const programs = await condaPrograms("actionlint", "shellcheck");
   const files = [...new Bun.Glob("ops/release/**/*.sh").scanSync(root)].filter(
     (file) => !file.endsWith("common.sh"),
   );
-  const command = [`${programs}/shellcheck`, "--external-sources", "--source-path=ops/release", ...files];
+  const command = [
+    `${programs}/shellcheck`,
+    "--external-sources",
+    "--source-path=ops/release",
+    ".ci/install-tools",
+    ...files,
+  ];
   expect(await run(command, { cwd: root })).toEqual({ status: 0, stdout: "", stderr: "" });
 });
 
@@ -34,7 +41,27 @@ test("each part of make test-release runs each night, in a container that has be
   expect(on.schedule).not.toBeEmpty();
   const { container, steps } = jobs["test-release"];
   expect(container.options).toContain("--cgroupns=host -v /dev:/dev");
-  expect(steps[1].run).toContain("install-tools --check");
+  expect(steps.at(-2).run).toContain("install-tools --check");
+});
+
+test("each job in a container gets its tools from the script, and none from an action that has no build for Debian", () => {
+  const tools = "./.github/actions/tools";
+  const jobs = ["ci", "long", "release"].flatMap((name) => Object.values(workflow(name).jobs));
+  const contained = jobs.filter(({ container }) => container);
+  expect(contained.map(({ steps }) => steps[1].uses)).toEqual([tools, tools, tools]);
+  const { steps } = parse(readFileSync(`${root}/${tools}/action.yml`, "utf8")).runs;
+  expect(steps.at(-1).run).toContain(".ci/install-tools");
+  const used = [...steps, ...contained.flatMap((job) => job.steps)].map(({ uses }) => uses);
+  expect(used.join()).not.toContain("actions/setup-");
+});
+
+test("the script installs the Go and the Python that the sources require", () => {
+  const read = (path) => readFileSync(`${root}/${path}`, "utf8");
+  const script = read(".ci/install-tools");
+  expect(script).toContain(`go_version=${/^go (\d+\.\d+\.)/m.exec(read("test/e2e/outside/go/go.mod"))[1]}`);
+  expect(script).toContain(
+    `python_version=${/requires-python = ">=(.*)"/.exec(read("python/pyproject.toml"))[1]}\n`,
+  );
 });
 
 /** Returns the jobs that GitHub skips if the job `failed` fails. These conditions are also valid JavaScript. */
