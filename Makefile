@@ -137,7 +137,7 @@ $(PYTHON_TOOLS)/.installed: python/pyproject.toml | $(STAMP)
 	@touch $@
 $(SCHEMATHESIS): | $(STAMP)
 	python3 -m venv node_modules/.schemathesis
-	node_modules/.schemathesis/bin/pip install --quiet schemathesis==4.32.5 hypothesis==6.179.0
+	node_modules/.schemathesis/bin/pip install --quiet schemathesis==4.32.5 hypothesis==6.187.2
 
 # Bun calls compiling ahead of time experimental. So only the target on which all tests have passed that way gets it.
 AOT_TARGET := linux-x64

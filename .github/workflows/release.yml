@@ -59,7 +59,7 @@ jobs:
           ROOT: ${{ matrix.processor }}-linux-musl
         run: |
           mkdir -p "$ROOT/lib"
-          docker run --rm --volume "$PWD/$ROOT/lib:/out" alpine:3.22 sh -ec \
+          docker run --rm --volume "$PWD/$ROOT/lib:/out" alpine:3.25 sh -ec \
             'apk add libstdc++; cp -L /lib/ld-musl-* /usr/lib/libstdc++.so.6 /usr/lib/libgcc_s.so.1 /out'
           # An artifact keeps no file modes.
           tar -cf "$ROOT.tar" "$ROOT"

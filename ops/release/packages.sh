@@ -7,7 +7,8 @@ out=$(realpath "$1")
 shift
 revision=${REVISION:-1}
 command -v go > /dev/null || fail 'Cannot build the packages: go is missing; see https://go.dev/doc/install'
-CGO_ENABLED=0 GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
+# Later releases require Go 1.27.4.
+CGO_ENABLED=0 GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 # The npm package's command prints these, because this machine may be unable to run the binaries.
 for shell in bash zsh fish; do "$bun" dist/program/main.js completion $shell > "$work/$shell"; done

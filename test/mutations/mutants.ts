@@ -2,7 +2,7 @@
 import { installOnce, runInstaller } from "../support/processes/install.ts";
 
 const stryker = "@stryker-mutator/instrumenter";
-const version = "10.1.1";
+const version = "10.3.0";
 
 export interface Mutant {
   readonly id: string;

@@ -2,9 +2,9 @@ import { join, parse } from "node:path";
 import { installOnce, runInstaller } from "../../support/processes/install.ts";
 
 const packages = [
-  ...["jest@30.5.2", "vitest@4.0.18", "vite@7.3.1", "deno@2.9.6", "webpack@5.114.5", "esbuild@0.28.2"],
-  ...["jsdom@26.1.0", "jest-environment-jsdom@30.5.2"],
-  ...["typescript@5.9.3", "@types/node@26.6.6", "zod@4.7.4", "valibot@1.6.0", "arktype@3.0.7"],
+  ...["jest@30.5.2", "vitest@5.1.2", "vite@8.4.6", "deno@2.9.11", "webpack@5.114.6", "esbuild@0.28.2"],
+  ...["jsdom@31.3.0", "jest-environment-jsdom@30.5.2"],
+  ...["typescript@5.9.3", "@types/node@26.6.13", "zod@4.7.4", "valibot@1.6.0", "arktype@3.0.11"],
 ];
 
 /** A node_modules with what applications use beside the client. */

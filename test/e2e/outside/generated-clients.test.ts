@@ -11,7 +11,7 @@ afterAll(cleanUp);
 
 // The wheel of openapi-generator-cli has the jar in it. Its clients need the last two packages.
 const programs = await installPythonPackages(
-  "openapi-generator-cli==7.26.0",
+  "openapi-generator-cli==7.29.0",
   "openapi-python-client==0.29.1",
   "urllib3",
   "python-dateutil",

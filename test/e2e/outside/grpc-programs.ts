@@ -12,7 +12,7 @@ export async function java(file: string) {
   const tools = hasTools
     ? []
     : ["env", `PATH=${await condaPrograms("maven", "openjdk>=25")}:${process.env.PATH}`];
-  const jars = await installOnce("jetcd-0.8.7", (directory) => {
+  const jars = await installOnce("jetcd-0.8.8", (directory) => {
     copyFileSync(source("pom.xml"), join(directory, "pom.xml"));
     const flags = ["-q", "-B", "-f", directory, `-Dmaven.repo.local=${directory}/repository`];
     return runInstaller(

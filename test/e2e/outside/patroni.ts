@@ -6,8 +6,8 @@ import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { background, condaPrograms, outputOf, run } from "./programs.ts";
 
-const python = await installPythonPackages("patroni[etcd3,psycopg3]==4.1.5", "psycopg-binary");
-const postgres = await condaPrograms("postgresql=17");
+const python = await installPythonPackages("patroni[etcd3,psycopg3]==5.0.0", "psycopg-binary");
+const postgres = await condaPrograms("postgresql=18");
 /** PostgreSQL refuses to run as root. In a user namespace, root has another id, and can still read the installation. */
 const notRoot = process.getuid!() === 0 ? ["unshare", "--map-user=65534", "--map-group=65534"] : [];
 /** The shortest time to live of the leader's key that Patroni allows, in seconds. */

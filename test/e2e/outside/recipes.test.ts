@@ -325,17 +325,19 @@ test("the set-up for Vitest starts a server, and calls resolve under fake timers
   const bin = join(project.directory, "bin");
   mkdirSync(bin);
   symlinkSync(binary, join(bin, "kvraft"));
+  const report = join(temporaryDirectory(), "report.json");
   const vitest = [
     node,
     join(tools, ".bin/vitest"),
     "run",
     "visits.test.ts",
     "--reporter=json",
+    `--outputFile=${report}`,
     "--testTimeout=120000",
   ];
-  const output = await run(vitest, project.directory, {
+  await run(vitest, project.directory, {
     PATH: `${bin}:${process.env["PATH"]}`,
     TMPDIR: temporaryDirectory(),
   });
-  expect(JSON.parse(output).numPassedTests).toBe(1);
+  expect((await Bun.file(report).json()).numPassedTests).toBe(1);
 });

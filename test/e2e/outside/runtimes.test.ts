@@ -86,8 +86,9 @@ test.each(packages.flatMap((name) => Object.keys(jsdomRunners).map((runner) => [
     });`,
     );
     const command = [runtimes.node, join(tools, ".bin", program), ...flags, "--testTimeout=120000", file];
-    const output = await run(command, project.directory, { TMPDIR: temporaryDirectory() });
-    expect(JSON.parse(output).numPassedTests).toBe(1);
+    const report = join(temporaryDirectory(), "report.json");
+    await run([...command, `--outputFile=${report}`], project.directory, { TMPDIR: temporaryDirectory() });
+    expect((await Bun.file(report).json()).numPassedTests).toBe(1);
   },
 );
 

@@ -65,6 +65,6 @@ print(urllib.request.urlopen("https://db3:8001/livez", context=context).status)
 print(requests.get("https://db3:5001/v1/kv/shop/tea", auth=("shop", "${password}"), verify="ca.crt").text)
 `,
   );
-  const python = join(await installPythonPackages("requests==2.32.5"), "python");
+  const python = join(await installPythonPackages("requests==2.34.2"), "python");
   expect(await application.run(`${python} shop.py`)).toBe("200\n3\n");
 });

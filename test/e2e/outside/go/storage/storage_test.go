@@ -41,7 +41,6 @@ func TestPlain(t *testing.T) {
 	for name, run := range map[string]plainTest{
 		"CreateWithTTL":                              suite.RunTestCreateWithTTL,
 		"CreateWithKeyExist":                         suite.RunTestCreateWithKeyExist,
-		"Get":                                        suite.RunTestGet,
 		"UnconditionalDelete":                        suite.RunTestUnconditionalDelete,
 		"ConditionalDelete":                          suite.RunTestConditionalDelete,
 		"DeleteWithSuggestion":                       suite.RunTestDeleteWithSuggestion,
@@ -65,7 +64,6 @@ func TestPlain(t *testing.T) {
 		"DelayedWatchDelivery":                       suite.RunTestDelayedWatchDelivery,
 		"WatchContextCancel":                         suite.RunTestWatchContextCancel,
 		"WatcherTimeout":                             suite.RunTestWatcherTimeout,
-		"WatchDeleteEventObjectHaveLatestRV":         suite.RunTestWatchDeleteEventObjectHaveLatestRV,
 		"WatchInitializationSignal":                  suite.RunTestWatchInitializationSignal,
 		"ClusterScopedWatch":                         suite.RunTestClusterScopedWatch,
 		"NamespaceScopedWatch":                       suite.RunTestNamespaceScopedWatch,
@@ -83,6 +81,7 @@ func TestWithHelp(t *testing.T) {
 	ctx := context.Background()
 	for name, run := range map[string]func(T, *stage){
 		"Create":                           func(t T, s *stage) { suite.RunTestCreate(ctx, t, s, s.checkStored) },
+		"Get":                              func(t T, s *stage) { suite.RunTestGet(ctx, t, s, s.raiseRevision) },
 		"GuaranteedUpdate":                 func(t T, s *stage) { suite.RunTestGuaranteedUpdate(ctx, t, s, s.checkStored) },
 		"GuaranteedUpdateChecksStoredData": func(t T, s *stage) { suite.RunTestGuaranteedUpdateChecksStoredData(ctx, t, s) },
 		"TransformationFailure":            func(t T, s *stage) { suite.RunTestTransformationFailure(ctx, t, s) },
@@ -105,6 +104,9 @@ func TestWithHelp(t *testing.T) {
 		"WatchErrorIsBlockingFurtherEvents": func(t T, s *stage) { suite.RunWatchErrorIsBlockingFurtherEvents(ctx, t, s) },
 		"ProgressNotify":                    func(t T, s *stage) { suite.RunOptionalTestProgressNotify(ctx, t, s, s.raiseRevision) },
 		"WatchDispatchBookmarkEvents":       func(t T, s *stage) { suite.RunTestWatchDispatchBookmarkEvents(ctx, t, s, false) },
+		"WatchDeleteEventObjectHaveLatestRV": func(t T, s *stage) {
+			suite.RunTestWatchDeleteEventObjectHaveLatestRV(ctx, t, s, true, false, nil)
+		},
 		"DeleteWithConflictAndMissingExpectedError": func(t T, s *stage) {
 			suite.RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError(ctx, allowingUnsafeDeletion(t), s, s.isFailing.Store)
 		},
@@ -160,6 +162,7 @@ func open(t *testing.T) *stage {
 	versioner := storage.APIObjectVersioner{}
 	store, err := etcd3.New(client, compactor, s.codec,
 		func() runtime.Object { return &example.Pod{} }, func() runtime.Object { return &example.PodList{} },
+		suite.PodReverseKeyFunc("/pods", true),
 		"", "/pods/", schema.GroupResource{Resource: "pods"}, s, leases, etcd3.NewDefaultDecoder(s.codec, versioner), versioner)
 	require.NoError(t, err)
 	t.Cleanup(store.Close)
@@ -169,6 +172,10 @@ func open(t *testing.T) *stage {
 
 func (s *stage) use(transformer value.Transformer) {
 	s.inUse.Store(&transformer)
+}
+
+func (s *stage) UnderlyingStorage() storage.Interface {
+	return s.Interface
 }
 
 func (s *stage) UpdatePrefixTransformer(modify suite.PrefixTransformerModifier) func() {
@@ -210,8 +217,8 @@ func (s *stage) raiseRevision(ctx context.Context, t *testing.T) int64 {
 func (s *stage) compact(ctx context.Context, t *testing.T, resourceVersion string) {
 	revision, err := strconv.ParseInt(resourceVersion, 10, 64)
 	require.NoError(t, err)
-	version, _, _, err := etcd3.Compact(ctx, s.client.Client, 0, revision)
-	if err != nil {
+	version, _, compacted, err := etcd3.Compact(ctx, s.client.Client, 0, revision)
+	if err == nil && compacted != revision {
 		_, _, _, err = etcd3.Compact(ctx, s.client.Client, version, revision)
 	}
 	require.NoError(t, err)
