@@ -75,6 +75,8 @@ test-release: test-tools ## What .ci/run leaves out, by subject, and searches wi
 	@$(MAKE) $(AGAIN) --keep-going -j1 $(addprefix release-,$(or $(PART),$(RELEASE_PARTS)))
 test-results: $(STAMP) ## List the test files that have failed, were flaky or have not run on this commit
 	@$(BUN) test/results.ts
+test-times: $(STAMP) ## List the test files that have run on this commit by their wall time, the slowest first
+	@$(BUN) test/results.ts --times
 sim: dist/console ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/faults/sim/main.ts
 sim-standby: dist/console ## A standby in the simulator, of kvraft or with SOURCE=etcd. RUNS, FROM, SEED and TRACE as for sim

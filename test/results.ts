@@ -1,6 +1,6 @@
 /**
  * The result of each test file, for each commit, in dist/test-results. `bun test/results.ts` reports on the present commit,
- * and fails unless each file has passed.
+ * and fails unless each file has passed. With `--times`, it lists the wall time of each file's last run instead.
  */
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -38,13 +38,9 @@ function verdictOf(runs: string[][]): string {
   return count(search, "fail") > 0 ? "failed in a search" : "passed";
 }
 
-if (import.meta.main) {
-  const path = await pathOfCommit();
-  const lines = existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
-  const runs = Object.groupBy(
-    lines.map((line) => line.split("\t")),
-    ([file]) => file,
-  );
+type RunsByFile = Partial<Record<string, string[][]>>;
+
+function printVerdicts(path: string, runs: RunsByFile): void {
   const files = [...new Bun.Glob("test/**/*.test.ts").scanSync()].sort();
   const byVerdict = Object.groupBy(files, (file) => verdictOf(runs[file] ?? []));
   for (const [verdict, some] of Object.entries(byVerdict))
@@ -52,4 +48,21 @@ if (import.meta.main) {
   const counts = Object.entries(byVerdict).map(([verdict, { length }]) => `${length} ${verdict}`);
   console.log(`${path}: ${counts.sort().join(", ")}`);
   if ("failed" in byVerdict || "not run" in byVerdict) process.exitCode = 1;
+}
+
+function printTimes(runs: RunsByFile): void {
+  const times = Object.entries(runs).map(([file, some]) => ({ file, seconds: Number(some.at(-1)[3]) }));
+  times.sort((a, b) => b.seconds - a.seconds);
+  for (const { file, seconds } of times) console.log(`${`${seconds}`.padStart(4)} s  ${file}`);
+}
+
+if (import.meta.main) {
+  const path = await pathOfCommit();
+  const lines = existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
+  const runs = Object.groupBy(
+    lines.map((line) => line.split("\t")),
+    ([file]) => file,
+  );
+  if (process.argv.includes("--times")) printTimes(runs);
+  else printVerdicts(path, runs);
 }

@@ -9,6 +9,7 @@ import { drawsSeeds, hasSlowCases, isShortenedAtLanding, subjectOf } from "./par
 import { recordResults } from "./results.ts";
 
 const { ONLY = "", LANES } = process.env;
+const selection = process.argv.at(-1);
 const all = [...new Bun.Glob("test/**/*.test.ts").scanSync()].sort();
 const has = (file: string, ...suffixes: string[]) =>
   suffixes.some((suffix) => basename(file).includes(`.${suffix}.`));
@@ -64,12 +65,15 @@ const bunTest = (timeoutMs: number, ...flags: string[]) => [
   ...[process.execPath, "test", "--no-isolate", "--timeout", `${timeoutMs}`, ...flags],
 ];
 
+/** The outside tests of a landing are light and mostly wait, as those of test/e2e do. */
+const lanes = LANES || (selection === "landing" ? "3" : "2");
+
 /** The command of each kind, in the order in which they run. */
 const commands = {
   unit: bunTest(120_000, "--parallel=2"),
   e2e: bunTest(120_000, "--parallel=3"),
   serial: bunTest(120_000),
-  outside: ["test/e2e/outside/run-files", LANES || "2", ...bunTest(600_000)],
+  outside: ["test/e2e/outside/run-files", lanes, ...bunTest(600_000)],
   searches: ["nice", ...bunTest(5_400_000, "--parallel=2")],
   machines: bunTest(1_800_000),
 };
@@ -146,7 +150,6 @@ async function runSelection(selection: string, files: string[]): Promise<boolean
   return (await runInTurn(files.filter(hasSlowCases))) && hasPassed;
 }
 
-const selection = process.argv.at(-1);
 const files = filesOf(selection);
 if (files.length === 0) {
   console.error("Cannot run the tests: no test file matches");

@@ -105,17 +105,17 @@ test.each([
 });
 
 /** Runs .ci/run in a project with one test file, on a machine that has these tools and cannot install others. */
-async function runCi(tools, tests) {
+async function runCi(tools, tests, pytest = "echo 3 passed in 0.10s; :") {
   const cwd = temporaryDirectory();
   for (const path of [".ci", "test/timed"]) cpSync(path, join(cwd, path), { recursive: true });
   await Bun.write(`${cwd}/a.test.ts`, tests);
   await Bun.write(
     `${cwd}/Makefile`,
-    `.PHONY: test\ntest test-landing: ; ${process.execPath} test\ntest-python: ; @echo 3 passed in 0.10s; :`,
+    `.PHONY: test\ntest test-landing: ; ${process.execPath} test\ntest-python: ; @${pytest}\ntest-times: ; @echo slowest; :`,
   );
   const PATH = join(cwd, "bin");
   mkdirSync(PATH);
-  for (const name of "bash make dirname mktemp rm tee sed awk grep sort".split(" "))
+  for (const name of "bash make cat env dirname mktemp rm tee sed awk grep sort".split(" "))
     symlinkSync(Bun.which(name), join(PATH, name));
   for (const name of ["git", "apt-get", ...tools]) symlinkSync(Bun.which("true"), join(PATH, name));
   const { stdout, stderr, status } = await run([`${cwd}/.ci/run`], { env: { ...env, PATH } });
@@ -139,13 +139,30 @@ const passing = 'test("a", () => {}); test.skip("left out", () => {});';
 test(".ci/run names and counts the skipped tests, and goes on after a failure", async () => {
   expect(await runCi(tools, passing)).toMatchObject({
     last: "5 passed, 0 failed, 2 skipped",
-    stdout: expect.stringMatching(/\(skip\) left out\nPhase make test: .*\nPhase make test-landing: /),
+    stdout: expect.stringMatching(
+      /slowest\n\(skip\) left out\nPhase make test: .*\nPhase make test-landing: /,
+    ),
     status: 0,
   });
   expect(await runCi(tools, `${passing} test("b", () => expect(1).toBe(2));`)).toMatchObject({
     last: "5 passed, 2 failed, 2 skipped",
     status: 2,
   });
+});
+
+test(".ci/run fails if only the Python client's tests fail, which run beside the others", async () => {
+  expect(await runCi(tools, passing, "echo 1 failed, 2 passed in 0.10s; exit 1")).toMatchObject({
+    last: "4 passed, 1 failed, 2 skipped",
+    status: 2,
+  });
+});
+
+test("make test-times lists the last run of each file, the slowest first", async () => {
+  const cwd = temporaryDirectory();
+  const rows = ["a\tusual\tpass\t200", "b\tusual\tpass\t10", "a\tusual\tpass\t9"];
+  await Bun.write(`${cwd}/dist/test-results/unknown.tsv`, `${rows.join("\n")}\n`);
+  const command = [process.execPath, `${import.meta.dir}/../results.ts`, "--times"];
+  expect(await outputOf(command, { cwd })).toBe("  10 s  b\n   9 s  a\n");
 });
 
 test(".ci/run fails if it cannot install Chromium", async () => {

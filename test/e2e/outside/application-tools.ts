@@ -2,7 +2,7 @@ import { join, parse } from "node:path";
 import { installOnce, runInstaller } from "../../support/processes/install.ts";
 
 const packages = [
-  ...["jest@30.5.2", "vitest@5.1.2", "vite@8.4.6", "deno@2.9.11", "webpack@5.114.6", "esbuild@0.28.2"],
+  ...["jest@30.5.2", "vitest@5.1.2", "vite@8.4.6", "webpack@5.114.6", "esbuild@0.28.2"],
   ...["jsdom@31.3.0", "jest-environment-jsdom@30.5.2"],
   ...["typescript@5.9.3", "@types/node@26.6.13", "zod@4.7.4", "valibot@1.6.0", "arktype@3.0.11"],
 ];
@@ -13,37 +13,6 @@ export const tools = join(
     runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, ...packages),
   ),
   "node_modules",
-);
-
-/** With the permissions that the manual names. */
-export const deno = [
-  join(tools, ".bin/deno"),
-  "run",
-  "--allow-net",
-  "--allow-read",
-  "--allow-env",
-  "--allow-sys",
-];
-
-const oldestDenoVersion = "2.8.0";
-
-/** The oldest Deno that the manual names. */
-export const oldestDeno = deno.with(
-  0,
-  join(
-    await installOnce(`npm-deno-${oldestDenoVersion}`, (directory) =>
-      runInstaller(
-        "npm",
-        "install",
-        "--no-audit",
-        "--no-fund",
-        "--prefix",
-        directory,
-        `deno@${oldestDenoVersion}`,
-      ),
-    ),
-    "node_modules/.bin/deno",
-  ),
 );
 
 /** Bundles files of a project as `webpack/NAME.cjs` and `esbuild/NAME.mjs`. A warning of webpack is an error. */

@@ -5,7 +5,7 @@ import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { Project } from "../package/project.ts";
 import { run, runtimes } from "../package/run.ts";
-import { deno, oldestDeno } from "./application-tools.ts";
+import { deno, oldestDeno } from "./deno.ts";
 
 // Goal: on each runtime, the client accepts the same certificates of a server. Method: a relay on Node.js shows each
 // certificate before a real server, and the client writes through it.

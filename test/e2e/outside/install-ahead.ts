@@ -11,7 +11,7 @@ import { etcdTool, goProgram } from "./programs.ts";
 import { programOf, released, retiredRelease } from "./release-programs.ts";
 
 async function installForLanding() {
-  for (const name of ["etcd", "etcdctl", "twin", "h2spec"]) await goProgram(name);
+  for (const name of ["etcd", "etcdctl", "twin", "guide", "h2spec"]) await goProgram(name);
   for (const version of [retiredRelease, ...Object.keys(released)]) await programOf(version);
 }
 

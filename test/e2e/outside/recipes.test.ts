@@ -10,7 +10,8 @@ import { cleanUp, temporaryDirectory, track } from "../../support/processes/proc
 import { until } from "../../support/wait.ts";
 import { Project } from "../package/project.ts";
 import { root, run, runtimes } from "../package/run.ts";
-import { bundle, deno, tools } from "./application-tools.ts";
+import { bundle, tools } from "./application-tools.ts";
+import { deno } from "./deno.ts";
 import { previousRelease, programOf } from "./release-programs.ts";
 
 // Goal: the programs of docs/recipes compile as strict TypeScript against the installed kvraft-client, and do what their

@@ -5,7 +5,8 @@ import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { Project } from "../package/project.ts";
 import { run, runtimes } from "../package/run.ts";
-import { bundle, deno, tools } from "./application-tools.ts";
+import { bundle, tools } from "./application-tools.ts";
+import { deno } from "./deno.ts";
 
 // Goal: both installed packages work in Jest, TypeScript 5 and bundlers without any setting, and on Deno.
 

@@ -6,7 +6,7 @@ import { cleanUp } from "../../support/processes/processes.ts";
 import { Project } from "../package/project.ts";
 import { runtimes } from "../package/run.ts";
 import { secureMachines } from "../security/secure-machines.ts";
-import { deno } from "./application-tools.ts";
+import { deno } from "./deno.ts";
 import { goProgram } from "./programs.ts";
 
 afterAll(cleanUp);
