@@ -4,7 +4,7 @@
  * members are open, each in a network namespace, and have 4 clients for each interface.
  *
  * @benchmark Failed requests and the longest request when the leader fails, compared with etcd (needs Go, and
- * nftables for the outage): ROUNDS=7, ONLY=SIGKILL,SIGSTOP,SIGTERM,outage, OUTAGE_MS=400
+ * nftables for the outage): ROUNDS=7, ONLY=SIGKILL,SIGSTOP,SIGTERM,outage, OUTAGE_MS=400, OTHER=another binary of kvraft
  */
 import { makeKVClient } from "../../src/client/kv-client.ts";
 import { makeLan } from "../e2e/outside/network/faults.ts";
@@ -48,13 +48,11 @@ function throughLibrary({ url }) {
   return () => client.put("a", "");
 }
 
-const startKvraft = () => startSecureKvraft(binary);
-const systems = {
-  etcd: [startSecureEtcd, throughGateway],
-  "kvraft, etcd's API": [startKvraft, throughGateway],
-  "kvraft, HTTP": [startKvraft, throughHttp],
-  "kvraft, library": [startKvraft, throughLibrary],
-};
+const ways = { "etcd's API": throughGateway, HTTP: throughHttp, library: throughLibrary };
+const systems = { etcd: [startSecureEtcd, throughGateway] };
+for (const [name, program] of Object.entries({ kvraft: binary, other: process.env.OTHER }))
+  for (const [way, putOf] of program ? Object.entries(ways) : [])
+    systems[`${name}, ${way}`] = [() => startSecureKvraft(program), putOf];
 
 async function measure([start, putOf], signal: string): Promise<Round> {
   const cluster = await start();
@@ -107,6 +105,7 @@ await runBenchmark(async () => {
     await (signal === "outage" ? measureOutage(add) : measureSignal(signal, add));
     const longestOf = (name: string): number[] => rounds.get(name).map(({ longestMs }) => longestMs);
     for (const [name, all] of rounds) {
+      if (all.length === 0) continue;
       const failed = all.reduce((sum, round) => sum + round.failed, 0);
       rows.push([
         signal,
