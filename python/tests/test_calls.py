@@ -232,6 +232,18 @@ def test_a_registration_comes_back_after_its_lease_has_ended(db, server):
     assert db.get("shop/w") is None
 
 
+def test_a_registration_undoes_a_modify_and_warns_once_of_a_plain_put(db, caplog):
+    with db.register("shop/w", "up", ttl=600) as me:
+        db.modify("shop/w", lambda _: b"modified")
+        me.update("up")
+        assert (db.get("shop/w"), caplog.messages) == (b"up", [])
+        db.put("shop/w", "put")
+        for _ in range(2):
+            me.update("draining")
+        assert db.get("shop/w") == b"put"
+        assert ["another write has replaced it" in message for message in caplog.messages] == [True]
+
+
 def test_an_open_server_names_the_remedy_and_serves_on_its_http_port(connect, tmp_path):
     http = f"127.0.0.1:{free_port()}"
     with Servers(tmp_path, 1, secure=False, http=http, protocols=["native"]) as servers:

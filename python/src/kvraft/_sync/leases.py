@@ -301,6 +301,7 @@ class Registration:
         self._cluster = cluster
         self._key, self._value = key_bytes(key), bytes_of(value)
         self._writers = Queue(1)
+        self._is_taken = False
         self._lease = Lease(cluster, ttl)
         self._entry = Entry("register")
         self._stopped = Signal()
@@ -398,7 +399,14 @@ class Registration:
             request = Request("GET", f"/v1/kv/{self._key.hex()}", {"encoding": "hex"}, lane="starts")
             found = self._cluster.call(request)
             record = record_of_headers(self._key, found.body, found.headers)
-            if record.lease != self._lease.id or record.value == self._value:
+            was_taken, self._is_taken = self._is_taken, record.lease != self._lease.id
+            if self._is_taken and not was_taken:
+                _log.warning(
+                    "The registration %r waits until its key is gone, because another write has replaced it; "
+                    "give each process a key of its own, and change the value only with update",
+                    self._key,
+                )
+            if self._is_taken or record.value == self._value:
                 return True
             modified = record.modified
         except Error as error:
