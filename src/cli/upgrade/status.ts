@@ -46,7 +46,9 @@ function upgradeText(status: UpgradeStatus, nowMs: number): string {
   const settings = members.flatMap(({ address, newSettings, missingSettings = [] }) => [
     ...newSettings.map(
       (name) =>
-        `${address}: remove the setting ${name} before a rollback to ${rollbackTo}; a variable may stay`,
+        `${address}: remove the setting ${name} before a rollback to ${rollbackTo}` +
+        // A release ignores a variable that it does not know, but 0.17.0 knows this one, and refuses its value.
+        (name === "protocols" ? ", also as a variable" : "; a variable may stay"),
     ),
     ...missingSettings.map(
       (name) => `${address}: add the setting ${name} before a rollback to ${rollbackTo}`,

@@ -44,6 +44,13 @@ test("upgrade status shows each version, and the settings that prevent a rollbac
   );
 });
 
+test("upgrade status does not let a variable stay whose value the older release refuses", async () => {
+  const configured = { ...current, upgrade: { ...upgrade, newSettings: ["protocols"] } };
+  expect(await notesOf(old, configured)).toContain(
+    "protocols before a rollback to 0.16.0, also as a variable",
+  );
+});
+
 test("upgrade status says until when a rollback is possible, and what waits", async () => {
   expect(await notesOf(next(), current)).toMatch(
     /remaining members: s2:5001\n.*until the upgrade is finalized\n/,
