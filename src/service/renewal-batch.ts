@@ -31,10 +31,6 @@ export class RenewalBatch implements Proposer {
     this.#answered = answered;
   }
 
-  get count(): number {
-    return this.#requests.length;
-  }
-
   hasRoomFor(ids: Bytes): boolean {
     return this.#idBytes + ids.length <= renewalsMax * leaseIdBytes;
   }

@@ -27,9 +27,8 @@ import { type Problem, sizeProblemOf } from "./command-limits.ts";
 import { idempotencyProblemOf, isRepeat } from "./idempotency-admission.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
 import { RecentResults } from "./recent-results.ts";
-import type { RenewalBatch } from "./renewal-batch.ts";
+import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
-import { RenewalQueue } from "./renewal-queue.ts";
 import { busyText, type RequestContext, roleChanged } from "./request-context.ts";
 import { SpaceAdmission } from "./space-admission.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
@@ -68,7 +67,10 @@ export class WriteProcessor {
   readonly #leases: LeaseAdmission;
   readonly #space: SpaceAdmission;
   readonly #recent: RecentResults;
-  readonly #renewals: RenewalQueue;
+  /** The renewals of leases that have arrived in this iteration of the event loop, and are not proposed yet. */
+  #renewals: RenewalBatch | undefined;
+  /** The number of lease renewal requests that are not answered yet. */
+  #waitingRenewals = 0;
   /** The last entry of this leader that makes the cluster a primary. */
   #promotionIndex = 0;
 
@@ -76,7 +78,6 @@ export class WriteProcessor {
     this.#replica = replica;
     this.#requests = requests;
     this.#forecast = new RenewalForecast(replica.machine);
-    this.#renewals = new RenewalQueue(replica, (batch) => this.#startRenewals(batch));
     this.pacer = new WritePacer(replica.clock, replica.driver, this.#write.bind(this));
     this.closedAttempts = new ClosedAttempts(replica);
     this.#space = new SpaceAdmission(replica);
@@ -85,7 +86,7 @@ export class WriteProcessor {
   }
 
   get count(): number {
-    return this.#waiters.count + this.#renewals.count;
+    return this.#waiters.count + this.#waitingRenewals;
   }
 
   propose(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
@@ -126,7 +127,7 @@ export class WriteProcessor {
     if (command.type === "renew") return this.#renew(caller, command);
     // A revocation must not overtake the renewals that have arrived before it.
     if (command.type === "transaction" && command.transaction.ifTrue[0]?.type === "revoke")
-      this.#renewals.flush();
+      this.#startRenewals();
     const index = this.start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
     if (index === undefined) return;
     this.#forecast.commandProposed(index, command);
@@ -196,10 +197,22 @@ export class WriteProcessor {
     if (session !== undefined || renewals.length !== 1)
       return caller.refused("NoKeyValue", "Cannot renew the leases: wanted one list of ids, and no session");
     const renewal = renewals[0]!;
+    if (this.#renewals?.hasRoomFor(renewal.ids) === false) this.#startRenewals();
+    this.#renewals ??= new RenewalBatch(this.#renewalsAnswered);
     this.#renewals.add(caller, renewal);
+    this.#waitingRenewals++;
+    this.#replica.driver.schedule();
   }
 
-  #startRenewals(batch: RenewalBatch): void {
+  readonly #renewalsAnswered = (): void => {
+    this.#waitingRenewals--;
+    assert(this.#waitingRenewals >= 0, "a renewal is answered once");
+  };
+
+  #startRenewals(): void {
+    const batch = this.#renewals;
+    if (batch === undefined) return;
+    this.#renewals = undefined;
     const { clock, time } = this.#replica;
     const deadlineMs = clock.monotonicMs() + batch.remainingMs;
     const index = this.start(batch, batch.command(), undefined, deadlineMs, clusterLogin, true);
@@ -326,8 +339,9 @@ export class WriteProcessor {
     );
   }
 
+  /** Proposes the pending lease renewals as one command. */
   iterationBegins(): void {
-    this.#renewals.iterationBegins();
+    this.#startRenewals();
     this.pacer.iterationBegins();
   }
 
@@ -340,7 +354,8 @@ export class WriteProcessor {
   /** A proposed command may still commit, so its client gets the answer "outcome unknown". */
   lostLeadership(): void {
     for (const caller of this.pacer.takeAll()) caller.refused("ErrWrongLeader", "This node does not lead");
-    this.#renewals.take()?.refused("ErrWrongLeader", "This node does not lead any more");
+    this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
+    this.#renewals = undefined;
     this.#forecast.lostLeadership();
     this.#leases.lostLeadership();
     this.#space.lostLeadership();

@@ -60,7 +60,7 @@ class Scan[R]:
         request = replace(self._first, query=query | {"limit": max(1, rows)}, headers={"Accept": COLUMNS})
         response = self._cluster.call(request, self._timeout)
         listed: list[R]
-        if response.headers.get("content-type") == COLUMNS:
+        if response.headers.get("content-type", "").startswith(COLUMNS):
             page, listed = cast(Any, read_columns(response.body))
         else:
             page = response.json()
