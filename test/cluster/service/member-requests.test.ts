@@ -24,7 +24,13 @@ function leaderWith(members: Members, isSettled: boolean) {
       identity: nodeOf(1),
       levelRaiser: { inLog: 1 },
       members: { inForce: members },
-      raft: { isSettled, progress: new Map(), getState: () => ({ last: { index: 0, term: 0 }, durable: 0 }) },
+      raft: {
+        isSettled,
+        lastIndex: 0,
+        commitIndex: 0,
+        progress: new Map(),
+        getState: () => ({ last: { index: 0, term: 0 }, durable: 0 }),
+      },
       driver: {
         isReady: true,
         readIndex: (id: number) => readIds.push(id) > 0,

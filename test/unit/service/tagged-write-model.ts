@@ -45,8 +45,7 @@ export function taggedWriteModel(bounds: Bounds, broken = {}) {
 
   /** The product's promises, as a leader has them after the closings so far. */
   function promisesOf(state, leader) {
-    const getState = () => ({ last: { index: state.logs[leader].length } });
-    const raft = { isLeader: true, term: state.terms[leader], getState };
+    const raft = { isLeader: true, term: state.terms[leader], lastIndex: state.logs[leader].length };
     const promises = new product.ClosedAttempts({ raft });
     for (const [boot, number] of state.closed[leader].entries())
       if (number > 0) promises.close(bootIds[boot], raft.term, number);
