@@ -14,11 +14,16 @@ async function ask({ bytes, echo, settings, isCancelled }, before) {
   const body = Buffer.alloc(bytes, echo);
   const stream = session.request({ ":method": "POST", "x-echo": echo }).end(body);
   const trailers = once(stream, "trailers");
+  // A stream with an empty body can close before it is read, and `toArray` of Node.js 26.10 then fails.
+  const closed = new Promise((resolve) => stream.on("close", resolve));
   await once(stream, "response");
   if (settings) session.settings(settings);
   if (isCancelled) return stream.destroy();
   await before;
-  assert.ok(Buffer.concat(await stream.toArray()).equals(body));
+  const chunks = [];
+  stream.on("data", (chunk) => chunks.push(chunk));
+  await closed;
+  assert.ok(Buffer.concat(chunks).equals(body));
   assert.equal((await trailers)[0]["x-echo"], echo);
 }
 
