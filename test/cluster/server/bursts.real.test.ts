@@ -10,8 +10,8 @@ import { onStage } from "../coordination/stage.ts";
 // costs virtual time, and a whole flood arrives at once. To handle it in one piece would take longer than an election.
 
 const frameMs = 0.1;
-/** A turn also answers all puts that have committed together. How many those are depends on the seed: 50 to 95 ms of them. */
-const seed = 2;
+/** A turn also answers all puts that have committed together. How many those are depends on the seed: 35 to 70 ms of them. */
+const seed = 10;
 
 /** Makes each call of a method cost virtual time. */
 function charge(world, { prototype }, name, ms) {
