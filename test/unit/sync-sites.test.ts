@@ -5,7 +5,7 @@ import type { Canary } from "../faults/sim/canary.ts";
 
 // Goal: when a sync or a safety step of the protocol is removed, a test fails. Method: this table lists every place
 // where the production code makes something durable, with the canary that removes that place. A place that is not in
-// the table is an error. canaries.test.ts runs the canaries.
+// the table is an error. canaries.release.test.ts runs the canaries.
 
 const embeddedOnly = {
   because: "no server uses the embedded database; test/unit/leveldb/embedded/crash.real.test.ts",

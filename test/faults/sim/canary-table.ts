@@ -63,7 +63,7 @@ await Bun.write(
   `# Canaries: deliberate faults that the simulator has to find
 
 Each canary is a file in \`canaries/\`. It changes a few lines of the production code while a process of its own loads this code.
-\`canaries.test.ts\` runs each canary, and expects that the simulator finds the fault within the bound, in seeds. \`make canaries\` rewrites this
+\`canaries.release.test.ts\` runs each canary, and expects that the simulator finds the fault within the bound, in seeds. \`make canaries\` rewrites this
 table. The seeds needed are counted from 1, from 10,001 and from 20,001. Rare faults are searched in worlds that have only the
 necessary kinds of incident, and the rarest in a directed story. The last column quotes the rule that was broken, or the failure.
 

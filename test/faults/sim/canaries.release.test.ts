@@ -1,6 +1,5 @@
 import { beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
-import { isLanding } from "../../support/repetitions.ts";
 import { type Canary, canaryNamed, editedTexts } from "./canary.ts";
 import type { Finding } from "./canary-search.ts";
 import { isSwitchable } from "./canary-switch.ts";
@@ -20,9 +19,6 @@ const names = readdirSync("test/faults/sim/canaries")
 const canaries = new Map<string, Canary>();
 for (const name of names) canaries.set(name, await canaryNamed(name));
 
-/** A change can move a fault to a distant seed, but not out of its story. So only canaries with a story have a known cost. */
-const searched = names.filter((name) => !isLanding || canaries.get(name)!.story !== undefined);
-
 const findings = new Map<string, Finding>();
 let errors = "";
 
@@ -34,22 +30,22 @@ async function run(program: string, args: readonly string[]): Promise<void> {
 }
 
 beforeAll(async () => {
-  const switchable = searched.filter((name) => isSwitchable(canaries.get(name)!));
+  const switchable = names.filter((name) => isSwitchable(canaries.get(name)!));
   await run("canary-batch.ts", switchable);
-  for (const name of searched) if (!switchable.includes(name)) await run("canary-main.ts", [name]);
+  for (const name of names) if (!switchable.includes(name)) await run("canary-main.ts", [name]);
   for (const { name, seed, seeds } of findings.values())
     if (seeds > 1)
       console.warn(
         `The remembered seed misses ${name}; seed ${seed} found it after ${seeds} worlds. Run this file with UPDATE=1`,
       );
-  if (process.env["UPDATE"] !== "1" || isLanding) return;
+  if (process.env["UPDATE"] !== "1") return;
   const seeds = Object.fromEntries(names.map((name) => [name, findings.get(name)?.seed]));
   await Bun.write("test/faults/sim/canary-seeds.json", `${JSON.stringify(seeds, undefined, 2)}\n`);
 }, 5_400_000);
 
 const table = await Bun.file("test/faults/sim/CANARIES.md").text();
 
-for (const name of searched)
+for (const name of names)
   test(`the simulator finds ${name}`, async () => {
     const canary = canaries.get(name)!;
     expect(editedTexts(canary).size).toBeGreaterThan(0);
