@@ -43,7 +43,6 @@ import {
 } from "./attempts.ts";
 import type { ClientConnection, Read } from "./caller.ts";
 import { QueryAttempt, QueryReader } from "./query-reader.ts";
-import { RenewalDelay } from "./renewal-delay.ts";
 import type { RequestProcessor } from "./request-processor.ts";
 import type { Watcher, WatchSink } from "./watch/watcher.ts";
 import type { Watches } from "./watch/watches.ts";
@@ -81,7 +80,6 @@ const ownWriteMsMax = 500;
  * - A call rejects with a ServiceError. It may never settle after `left` was called for its source.
  */
 export class KeyValues {
-  readonly renewalDelay: RenewalDelay;
   readonly #clock: Clock;
   readonly #service: RequestProcessor;
   readonly #machine: StateReader;
@@ -94,7 +92,6 @@ export class KeyValues {
   #answeredRevision = 0;
 
   constructor(service: RequestProcessor, { clock, machine, raft, forwarding }: Sources) {
-    this.renewalDelay = new RenewalDelay(clock);
     this.#clock = clock;
     this.#service = service;
     this.#machine = machine;

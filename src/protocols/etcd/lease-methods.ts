@@ -19,8 +19,6 @@ const ttlMin = 2n;
 const ttlMax = 9_000_000_000n;
 /** One stream has at most this many renewals under way. They share log entries. */
 const renewalsMax = 1024;
-/** After a pause of this many ms, a stream's client renews by a timer, and not in a loop. Go's timer has 500 ms. */
-const pauseMsMin = 400;
 const listedPerIteration = 2000;
 
 export const leaseMethods: readonly GrpcMethod[] = [
@@ -151,22 +149,18 @@ function secondsOf(ms: number): bigint {
 }
 
 /**
- * Serves a LeaseKeepAlive stream. Its renewals run concurrently, and the answers keep the order of the requests. Only a
+ * Serves a LeaseKeepAlive stream. Each renewal starts at once, and the answers keep the order of the requests. Only a
  * renewal whose outcome waits for a long command is answered later, so that the stream's other leases do not expire.
- * The renewals after a pause wait for those of other streams. A stream's first renewal, and those of a loop, start at once.
  */
 function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"LeaseKeepAliveRequest"> {
   type Renewed = { readonly revision: number; readonly ttlMs: number };
   let inOrder = Promise.resolve();
   /** For each lease whose answer is delayed by a long command, the promise of its last answer. */
   const behind = new Map<bigint, Promise<void>>();
-  const { clock } = call.host.env;
   let count = 0;
-  let answeredMs = Number.POSITIVE_INFINITY;
-  let delay: Promise<void> | undefined;
   const fail = (error: unknown): void => call.fail(error);
   const send = (ID: bigint, { revision, ttlMs }: Renewed): void => {
-    if (--count === 0) answeredMs = clock.monotonicMs();
+    count--;
     call.send({ header: call.header(revision), ID, TTL: secondsOf(ttlMs) });
   };
   /**
@@ -184,8 +178,6 @@ function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"Le
     if (forwarded === undefined) return call.db.renew(call, leaseOf(ID), true);
     return { revision: Number(forwarded.header!.revision), ttlMs: Math.max(0, Number(forwarded.TTL)) * 1000 };
   };
-  const renew = (ID: bigint): Promise<Renewed> =>
-    forwards(call) ? renewAtSource(ID) : call.db.renew(call, leaseOf(ID), true);
   const answer = (ID: bigint, renewed: Renewed): void => {
     const isUndecided = renewed.ttlMs === undecidedTtlMs;
     if (!isUndecided && !behind.has(ID)) return send(ID, renewed);
@@ -203,9 +195,8 @@ function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"Le
   return {
     receive({ ID }) {
       call.host.services.counter?.called(call, true);
-      if (count++ === 0)
-        delay = clock.monotonicMs() - answeredMs >= pauseMsMin ? call.db.renewalDelay.next() : undefined;
-      const renewal = delay === undefined ? renew(ID) : delay.then(() => renew(ID));
+      const renewal = forwards(call) ? renewAtSource(ID) : call.db.renew(call, leaseOf(ID), true);
+      count++;
       inOrder = Promise.all([renewal, inOrder]).then(([renewed]) => answer(ID, renewed), fail);
       return count < renewalsMax && !call.source.isBacklogged()
         ? undefined
