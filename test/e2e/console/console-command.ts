@@ -7,10 +7,10 @@ import { followedLinks } from "./browser.ts";
 export const isViaCommand = process.env["VIA_COMMAND"] === "1";
 
 /** Runs `kvraft console`, and resolves when it has printed its link. */
-export async function startConsole(flags: readonly string[], variables = {}) {
+export async function startConsole(flags: readonly string[], variables = {}, program = binary) {
   const cwd = temporaryDirectory();
   const env = { HOME: cwd, TMPDIR: cwd, ...variables };
-  const child = track(Bun.spawn([binary, "console", ...flags], { cwd, env }));
+  const child = track(Bun.spawn([program, "console", ...flags], { cwd, env }));
   const { value } = await child.stdout.pipeThrough(new TextDecoderStream()).values().next();
   const { href, origin, hash } = new URL(value);
   return { child, cwd, link: href, origin, token: hash.slice("#token=".length) };

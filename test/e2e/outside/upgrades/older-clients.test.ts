@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { kvraft } from "../../../support/processes/binary.ts";
 import { Cluster } from "../../../support/processes/cluster.ts";
 import { cleanUp } from "../../../support/processes/processes.ts";
+import { startConsole } from "../../console/console-command.ts";
 import { previousRelease, programOf } from "../release-programs.ts";
 
 // Goal: the command of the previous release keeps working after the servers were upgraded. Method: its program runs all
@@ -10,7 +11,8 @@ import { previousRelease, programOf } from "../release-programs.ts";
 afterAll(cleanUp);
 
 /** The commands that talk to no server. */
-const local = /^(dev|init|server|etcd|cert|doctor|auth reset|config|completion|man|licenses|version|help)\b/;
+const local =
+  /^(dev|init|server|etcd|cert|doctor|auth reset|env|config|completion|man|licenses|version|help)\b/;
 
 /** A command line, a part of its output, its input, and its exit status. Words in capitals are replaced. */
 const steps = [
@@ -23,6 +25,7 @@ const steps = [
   ["snapshot convert backup.kvraft etcd.db --format etcd", "saved 1 key"],
   ["snapshot restore backup.kvraft server1.yml --data-dir restored", "with 1 key"],
   ["snapshot keygen backup.key", "backup.key"],
+  ["snapshot now", "backup", undefined, 4],
   ["increment a 41", "42"],
   ["cas a 42 swapped", "OK"],
   ["list", "swapped"],
@@ -79,6 +82,7 @@ const steps = [
   ["user show root", "admin"],
   ["auth enable", "OK"],
   ["auth status --user root", "root"],
+  ["auth revoke-tokens --user root", "not secure", undefined, 4],
   ["auth disable --user root", "OK"],
   ["user revoke root admin", "OK"],
   ["user delete root", "OK"],
@@ -90,10 +94,11 @@ test(`all commands of version ${previousRelease} work with today's servers`, asy
   await cluster.awaitEqual();
   const binary = await programOf(previousRelease);
   const help = (await kvraft(["help", "--all"], { binary })).stdout.split("\nFlags")[0];
-  const commands = help.match(/(?<=^ {2})[a-z]+( [a-z]+)?/gm).filter((name) => !local.test(name));
+  const commands = help.match(/(?<=^ {2})[a-z]+( [a-z-]+)?/gm).filter((name) => !local.test(name));
   const commandOf = (line) => commands.find((name) => `${line} `.startsWith(`${name} `));
   const known = steps.filter(([line]) => commandOf(line) !== undefined);
-  expect(known.map(([line]) => commandOf(line)).sort()).toEqual(commands.toSorted());
+  const covered = [...known.map(([line]) => commandOf(line)), "locks", "console"];
+  expect(covered.sort()).toEqual(commands.toSorted());
 
   const words = { FIRST: cluster.address(0), SECOND: cluster.address(1), THIRD: cluster.address(2) };
   for (const [line, output, stdin, status = 0] of known) {
@@ -104,4 +109,11 @@ test(`all commands of version ${previousRelease} work with today's servers`, asy
     expect(stdout + stderr, line).toMatch(output);
     if (line.startsWith("lease grant")) words.LEASE = stdout.trim();
   }
+
+  const locks = await cluster.cli(["lock", "held-job", "--", binary, "-e", words.THIRD, "locks"]);
+  expect(locks.stdout).toContain("held-job");
+
+  const { origin, token } = await startConsole(["-e", words.THIRD], {}, binary);
+  const response = await fetch(`${origin}/v1/kv/b`, { headers: { Authorization: `Bearer ${token}` } });
+  expect(await response.text()).toBe("1");
 }, 180_000);
