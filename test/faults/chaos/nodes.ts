@@ -36,6 +36,9 @@ const beginMsMax = 5_000;
  */
 const statusMsMax = 250;
 
+/** A transfer has time for an election and for new TLS connections, or none would succeed on a busy machine. */
+const transferMsMax = 2_000;
+
 /**
  * The wrapper of each server process. It limits the descriptors. It also ignores SIGXFSZ, so that a write beyond the
  * size limit of a file fails like a write to a full disk. `exec` keeps the process id.
@@ -184,7 +187,7 @@ export class Nodes {
   /** Asks the leader to transfer its leadership to any node. The leader may refuse, and there may be no leader. */
   async handOver(): Promise<void> {
     try {
-      await this.#observer.transferLeadership();
+      await this.#observer.transferLeadership(undefined, { timeoutMs: transferMsMax });
       this.handedOver++;
     } catch (error) {
       if (!(error instanceof KVError)) throw error;
