@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import { chromiumPath } from "./browser.ts";
 
 const files = [
-  "consequences",
+  "consequences.release",
   "console",
-  "editor",
-  "gestures",
+  "editor.release",
+  "gestures.release",
   "kubernetes-values",
-  "lost-answers",
+  "lost-answers.release",
   "statements",
 ];
 
