@@ -13,7 +13,7 @@ import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
 import { makeNetwork, Site } from "./pods/site.ts";
 import { background, outputOf } from "./programs.ts";
-import { commitOf, previousRelease, programOf, released } from "./release-programs.ts";
+import { commitOf, programOf, released } from "./release-programs.ts";
 
 // Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -23,8 +23,10 @@ afterAll(cleanUp);
 const ops = join(import.meta.dir, "../../../ops/kubernetes");
 const plainFile = readFileSync(join(ops, "kvraft.yml"), "utf8");
 const image = /image: (.*)/.exec(plainFile)[1];
-/** The last release whose clusters are open, so that an upgrade must choose `secure`. It is upgraded through 0.16.0. */
+/** The last release whose clusters are open, so that an upgrade must choose `secure`. */
 const openRelease = "0.15.0";
+/** The only later release that works together with it. */
+const nextRelease = "0.16.0";
 const imageOf = (release) => image.replace(/:.*/, `:${release}`);
 const names = ["kvraft-0", "kvraft-1", "kvraft-2"];
 const repository = image.replace(/:.*/, "");
@@ -139,7 +141,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     const [variable] = /\{name: KVRAFT_SECURE.*?\}/.exec(
       readFileSync("docs/reference/deployment.md", "utf8"),
     );
-    for (const next of [imageOf(previousRelease), image]) {
+    for (const next of [...Object.keys(released).map(imageOf), image]) {
       await kubectl(
         "apply -f -",
         oldFile.replace(/image: .*/, `image: ${next}`).replace(/env:\n( +)/, `$&- ${variable}\n$1`),
@@ -410,9 +412,9 @@ describe.skipIf(network === undefined || !isThorough)(
       };
       site.startWriter({ tls, user: "root", password: "long-and-secret" });
       await expect(upgrade({ replicas: 3 })).rejects.toThrow("add --set secure=false");
-      await site.helm(`upgrade safe ${await chartOf(previousRelease)} --reuse-values`, { secure: false });
+      await site.helm(`upgrade safe ${await chartOf(nextRelease)} --reuse-values`, { secure: false });
       await site.settled(1);
-      expect(await site.command("version")).toContain(previousRelease);
+      expect(await site.command("version")).toContain(nextRelease);
       await upgrade({ replicas: 3 });
       await site.settled();
       expect(await site.command("version")).toContain(image.split(":").at(-1));
