@@ -12,7 +12,8 @@ export async function java(file: string) {
   const tools = hasTools
     ? []
     : ["env", `PATH=${await condaPrograms("maven", "openjdk>=25")}:${process.env.PATH}`];
-  const jars = await installOnce("jetcd-0.8.8", (directory) => {
+  const version = Bun.hash(readFileSync(source("pom.xml"))).toString(36);
+  const jars = await installOnce(`jetcd-${version}`, (directory) => {
     copyFileSync(source("pom.xml"), join(directory, "pom.xml"));
     const flags = ["-q", "-B", "-f", directory, `-Dmaven.repo.local=${directory}/repository`];
     return runInstaller(

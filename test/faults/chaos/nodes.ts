@@ -36,7 +36,7 @@ const beginMsMax = 5_000;
  */
 const statusMsMax = 250;
 
-/** A transfer has time for an election and for new TLS connections, or none would succeed on a busy machine. */
+/** The time limit of a leadership transfer, which includes new TLS connections and an election. */
 const transferMsMax = 2_000;
 
 /**

@@ -25,7 +25,7 @@ const steps = [
   ["snapshot convert backup.kvraft etcd.db --format etcd", "saved 1 key"],
   ["snapshot restore backup.kvraft server1.yml --data-dir restored", "with 1 key"],
   ["snapshot keygen backup.key", "backup.key"],
-  ["snapshot now", "backup", undefined, 4],
+  ["snapshot now", "has the setting backup", undefined, 4],
   ["increment a 41", "42"],
   ["cas a 42 swapped", "OK"],
   ["list", "swapped"],
