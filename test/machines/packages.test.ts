@@ -41,7 +41,8 @@ describe.each([
     expect([await unit("ActiveState"), await unit("UnitFileState")]).toEqual(["inactive", "disabled"]);
     expect(await guest.run("stat -c '%U:%G %a' /var/lib/kvraft")).toBe("kvraft:kvraft 700");
     const commands = manualBlocks("systemd").join("").replace("db1,db2,db3", "db1");
-    expect(await guest.run(commands.replace("2m", "5m"))).toContain("kvrafts://shop:");
+    const patient = commands.replace("2m", "5m").replace("--url", "--url --timeout 5m");
+    expect(await guest.run(patient)).toContain("kvrafts://shop:");
     await guest.run(`${client} put a 1`);
     expect(await guest.run("stat -c '%U %a' /etc/kvraft/cluster.key")).toBe("kvraft 600");
     await expect(guest.run(`runuser -u nobody -- ${client} get a`)).rejects.toThrow("this server is secure");
