@@ -359,11 +359,11 @@ export class Nodes {
     this.cluster.join(index, via);
   }
 
-  /** Waits for the first log line of a new process, because before that it does not handle signals. */
+  /** Waits until a new process handles signals. Its first info line shows that; warnings about its settings come earlier. */
   async #hasBegun(index: number): Promise<void> {
     const untilMs = performance.now() + beginMsMax;
-    const isSilent = () => this.logOf(index).length <= (this.#logMarks.get(index) ?? 0);
-    while (isSilent() && performance.now() < untilMs) await Bun.sleep(20);
+    const hasInfoLine = () => /^\S+ info /m.test(this.logOf(index).slice(this.#logMarks.get(index)));
+    while (!hasInfoLine() && performance.now() < untilMs) await Bun.sleep(20);
   }
 
   /** Notes that a removed node has ended, and returns true. Returns false when it has ended for another reason. */
