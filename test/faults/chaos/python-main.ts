@@ -14,6 +14,7 @@ import { Links } from "./links.ts";
 import { partitions } from "./network-faults.ts";
 import { Nodes } from "./nodes.ts";
 import { quickProcessFaults } from "./process-faults.ts";
+import { sleep } from "./sleep.ts";
 
 const python = process.argv[2];
 const faultCount = Number(process.env["FAULTS"] ?? 100);
@@ -36,6 +37,24 @@ const pauseOf = (workers) => ({
     return { target: "a worker", holdMs: prng.int(2_500, 4_000), heal: () => worker.kill("SIGCONT") };
   },
 });
+
+/**
+ * On a slow machine, faults can follow each other faster than the cluster recovers, for longer than the workers' timeout of
+ * two minutes. So no fault begins after 30 s without a write under the lock, until there is one or that timeout has passed.
+ */
+function holdWhileStalled(readGuarded: () => Promise<number>, over: AbortSignal): () => boolean {
+  let [last, changedAtMs] = [0, performance.now()];
+  void (async () => {
+    for (; !over.aborted; await sleep(1_000, over)) {
+      const value = await readGuarded().catch(() => last);
+      if (value !== last) [last, changedAtMs] = [value, performance.now()];
+    }
+  })();
+  return () => {
+    const stalledMs = performance.now() - changedAtMs;
+    return stalledMs > 30_000 && stalledMs < 120_000;
+  };
+}
 
 /** Returns the names of the checks that fail. `outputs` has the lines of each worker. */
 function failedChecks(outputs, counter, guarded) {
@@ -82,7 +101,7 @@ async function run(prng, faults, planted = []) {
     menu,
     prng,
     nextMs: (_, holdMs) => holdMs + prng.int(300, 1_500),
-    isHeld: () => false,
+    isHeld: holdWhileStalled(() => read("guarded"), over.signal),
     began: (fault, { target }) => {
       nodes.look();
       statistics.began(fault, true);
