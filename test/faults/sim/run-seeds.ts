@@ -1,20 +1,10 @@
-import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { unstarvedMs } from "../../support/processor-time.ts";
 import { drawPlan } from "./draw-plan.ts";
 import { type Report, runPlan } from "./run-plan.ts";
 
 /** A world takes about a second. A world that takes this long is in an endless loop. */
 const worldMsMax = 300_000;
-
-/** A clock that stands still while the process waits for a processor, as it does for minutes at the lowest priority. */
-function unstarvedMs(pid: number): number {
-  try {
-    const waitedNs = Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[1]);
-    return performance.now() - waitedNs / 1e6;
-  } catch {
-    return performance.now();
-  }
-}
 
 /**
  * Runs the worlds of `count` seeds, in one child process for each processor, and passes each report to `onReport`. Throws

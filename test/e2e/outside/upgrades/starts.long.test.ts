@@ -21,8 +21,6 @@ import { allSituations, machines, situationOf, titleOf } from "./starts/situatio
 const { BUILD, MATCH } = process.env;
 const seed = chooseSeed(1);
 const sampleSize = 28;
-/** Most of a trial is waiting, so several run at a time, each on a machine of its own. */
-const lanesPerMachine = isThorough ? 2 : 1;
 
 const judges = Object.keys(released).filter((version) => !BUILD || Bun.semver.order(version, BUILD) < 0);
 const earlier = judges.slice(isThorough && !BUILD ? -2 : -1);
@@ -62,7 +60,7 @@ beforeAll(async () => {
   const judged = BUILD ? await programOf(BUILD) : binary;
   const words = [fixtures, binary, judged, ...earlier.map((version, at) => `${version}=${programs[at]}`)];
   for (const [name, queue] of Map.groupBy(situations, ({ machine }) => machine))
-    for (let lane = 0; lane < lanesPerMachine; lane++) void runLane(name, queue, words);
+    void runLane(name, queue, words);
 });
 afterAll(cleanUp);
 

@@ -3,6 +3,7 @@
  * it prints what the earlier releases have served, and what PROGRAM lacks of that. PEER runs the other members.
  */
 import { resolve } from "node:path";
+import { unstarvedMs } from "../../../../support/processor-time.ts";
 import { isIntended } from "./intended.ts";
 import { launch, stage } from "./launch.ts";
 import { lossesOf, type Service, serviceOf } from "./service.ts";
@@ -16,7 +17,10 @@ const [patienceMs, confirmingMs] = [4000, 15_000];
 /** Only a start that fails the test takes this long. */
 const hangMs = 45_000;
 
-/** Looks at a server until it has ended, or until `isDone`, which gets the ms since the server has begun to listen. */
+/**
+ * Looks at a server until it has ended, or until `isDone`, which gets the ms since the server has begun to listen. They leave
+ * out its waits for a processor, or a release would seem to serve no keys on a busy machine.
+ */
 async function observe(
   program: string,
   situation: Situation,
@@ -30,8 +34,9 @@ async function observe(
     for (;;) {
       await Bun.sleep(400);
       const service = await serviceOf(servers[0], subject, others);
-      if (service.addresses.length > 0) listensSinceMs ??= performance.now();
-      const ms = performance.now() - (listensSinceMs ?? Infinity);
+      const nowMs = unstarvedMs(servers[0].pid);
+      if (service.addresses.length > 0) listensSinceMs ??= nowMs;
+      const ms = nowMs - (listensSinceMs ?? Infinity);
       if (service.refusal !== undefined || isDone(service, ms) || performance.now() > endMs) return service;
     }
   } finally {
