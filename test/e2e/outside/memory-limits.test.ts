@@ -23,6 +23,8 @@ import { notFinalized, previousRelease, programOf } from "./release-programs.ts"
 afterEach(cleanUp);
 
 const timeoutMs = 300_000;
+/** This only ends a row that hangs. The row of the sessions needs eight minutes on a core of its own. */
+const rowMsMax = 1_800_000;
 const mebibyte = 2 ** 20;
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 const rangeOf = (prefix: string) => ({ key: base64(`${prefix}/`), range_end: base64(`${prefix}0`) });
@@ -106,7 +108,7 @@ interface World {
 }
 
 function row(name: string, isSlow: boolean, run: (world: World) => Promise<void>): void {
-  test.skipIf(isSlow && !isThorough)(`in 256 MiB: ${name}`, async () => {
+  const runRow = async (): Promise<void> => {
     await using cluster = await started([256, 256]);
     await using standby = new LimitedCluster([256]);
     nameSource(standby, cluster);
@@ -145,11 +147,12 @@ function row(name: string, isSlow: boolean, run: (world: World) => Promise<void>
     let isDone = false;
     await Promise.race([
       work().finally(() => (isDone = true)),
-      until("the end, or a kill", () => isDone || kills().some(Boolean), 2 * timeoutMs),
+      until("the end, or a kill", () => isDone || kills().some(Boolean), rowMsMax),
     ]);
     console.log(`${name}: peak ${cluster.measurePeak()} MiB, at the standby ${standby.measurePeak()} MiB`);
     expect(kills()).toEqual([0, 0, 0]);
-  });
+  };
+  test.skipIf(isSlow && !isThorough)(`in 256 MiB: ${name}`, runRow, rowMsMax);
 }
 
 for (const [count, nameBytes, isSlow] of [
